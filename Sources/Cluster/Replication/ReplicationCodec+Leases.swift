@@ -3,7 +3,7 @@ package import Cluster
 /// Read leases share the frames of replication, so that a grant cannot overtake a copy's removal. The header is one
 /// byte.
 ///
-///     requestVote     asking loop 2 | monotonic time 8 | wall time 8
+///     ask     asking loop 2 | monotonic time 8 | wall time 8
 ///     grant   the ask | granting loop 2 | loops 2
 extension ReplicationCodec {
     /// Continues the numbers of `Kind`.

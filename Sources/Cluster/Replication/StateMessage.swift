@@ -5,7 +5,7 @@ package import Reactor
 /// of a drain. Sent in frames of type `state` on the control link. Records that the asker lacks are sent before the
 /// answer, in frames of type `records`.
 ///
-///     requestVote     0 | round 8 | hashes of records 32 x 8
+///     ask     0 | round 8 | hashes of records 32 x 8
 ///     answer  1 | round 8 | is sound 1 | time 8
 ///     leaving 2 | is leaving 1
 package enum StateMessage: Hashable, Sendable {

@@ -55,7 +55,7 @@ package struct TagExcerpt: Hashable, Sendable {
 /// Lets a member catch up on tag invalidations that it may have missed (cache rule: tag invalidation). Sent in frames
 /// of type `tags`. The asker keeps asking until all groups are covered, so only one message is in flight at a time.
 ///
-///     requestVote   0 | round 4 | first group 2 | floor 8 | words 256 x 8
+///     ask   0 | round 4 | first group 2 | floor 8 | words 256 x 8
 ///     told  1 | round 4 | next group 2 | floor 8 | count 4 | tag 8, time 8
 package enum TagMessage: Hashable, Sendable {
     /// "This is my digest; send me the stamps that I lack, from group `first` on."

@@ -149,7 +149,7 @@ extension JobsCommand {
     static func readJSON(_ payload: String?, called noun: String) throws -> [UInt8]? {
         guard let payload else { return nil }
         let bytes = Array((payload == "-" ? try readInput() : payload).utf8)
-        if let failure = Self.makeError(in: bytes) {
+        if let failure = Self.syntaxError(in: bytes) {
             throw CommandFailure(kind: .usage, message: "the \(noun) is not valid JSON: \(failure)")
         }
         return bytes
@@ -166,7 +166,7 @@ extension JobsCommand {
     /// Room for a thousand edits of the largest payloads that nodes take by default.
     private static let inputBytesMax = 1 << 30
 
-    private static func makeError(in json: [UInt8]) -> JSONError? {
+    private static func syntaxError(in json: [UInt8]) -> JSONError? {
         do throws(JSONError) {
             _ = try JSONDocument(json, limits: .payloads)
             return nil

@@ -10,7 +10,7 @@ import Web
 /// the URL for Slack.
 ///
 /// They are read only here: at startup, before anything listens, and on every reload, because a file may change while
-/// the settings stay the same. A fault aborts the start or the reload.
+/// the settings stay the same. An error aborts the start or the reload.
 struct NamedFiles: Sendable {
     /// Nil: whoever can connect may do everything.
     let tokens: [TokenEntry]?
@@ -27,7 +27,7 @@ struct NamedFiles: Sendable {
         self.secrets = secrets
     }
 
-    /// Reads them. On a thread that is no loop. With `hasValidCertificate`, an expired one is a fault.
+    /// Reads them. On a thread that is no loop. With `hasValidCertificate`, an expired one is an error.
     init(of reading: SettingsReading, _ sources: SettingsSources, hasValidCertificate: Bool = false)
         throws(SettingErrors)
     {

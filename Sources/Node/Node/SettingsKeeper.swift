@@ -21,7 +21,7 @@ final class SettingsKeeper: @unchecked Sendable {
     private let logger: Logger
     private var settings: NodeSettings
     private(set) var contents: String?
-    /// The first fault of the last reading.
+    /// The first error of the last reading.
     private(set) var rejection: SettingError?
     /// The generation that added the second node. The file watch usually reads it before `tribe reload` asks.
     private var grownGeneration: Int?

@@ -1,5 +1,5 @@
 /// Why the validator refuses a request. Each is answered with `status` and a problem of `code` and `detail`, and the
-/// connection is closed, because the start of the next request is unknown after a framing fault.
+/// connection is closed, because the start of the next request is unknown after a framing error.
 package enum HTTPError: String, Error, CaseIterable, Sendable {
     // The client speaks another protocol.
     case tlsOnPlainPort = "tls_on_plain_port"

@@ -13,7 +13,7 @@ extension HTTPHeadValidator {
         return index + 1
     }
 
-    /// The fault for a method that ends at `index` with a byte other than a space.
+    /// The error for a method that ends at `index` with a byte other than a space.
     private static func errorOfMethod(_ bytes: Span<UInt8>, _ index: Int) -> HTTPError {
         let byte = bytes[index]
         if byte == .lineFeed { return .bareLineBreak }

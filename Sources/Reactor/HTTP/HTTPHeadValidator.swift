@@ -6,7 +6,7 @@
 /// decoder refuses the request if http_parser disagrees.
 ///
 /// The validator is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by
-/// byte or all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends
+/// byte or all at once, an error is thrown at the first byte that makes the head invalid, and the outcome never depends
 /// on how the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and
 /// `HTTPHeadValidator+Field` hold the states of a line and the rules that apply at its end.
 struct HTTPHeadValidator {

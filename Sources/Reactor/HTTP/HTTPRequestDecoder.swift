@@ -5,7 +5,7 @@
 /// the caller's buffer, which the limits bound, and costs nothing when it is presented again. Body bytes are never
 /// buffered or copied; the decoder only says where they are.
 ///
-/// Faults are final: every later call throws the same one.
+/// Errors are final: every later call throws the same one.
 package struct HTTPRequestDecoder: ~Copyable {
     package enum Event: Equatable, Sendable {
         /// More bytes are needed.

@@ -1,13 +1,13 @@
 /// Percent-coding of parts of a URI (RFC 3986 §2.1). Decoding is strict: a malformed escape is an error.
 package enum PercentCoding {
-    /// Decodes one path segment and appends it to `bytes`, which stays unchanged on a fault.
+    /// Decodes one path segment and appends it to `bytes`, which stays unchanged on an error.
     package static func decode(segment: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentError) {
         try decode(segment, plus: UInt8(ascii: "+"), &bytes)
     }
 
-    /// Decodes a query name or value and appends it to `bytes`, which stays unchanged on a fault. `+` means a space, as
-    /// in the WHATWG URL standard (RFC 3986 leaves it open): client libraries encode a space that way, and never send a
-    /// bare `+` for a plus. A hand-written URL needs `%2B`.
+    /// Decodes a query name or value and appends it to `bytes`, which stays unchanged on an error. `+` means a space,
+    /// as in the WHATWG URL standard (RFC 3986 leaves it open): client libraries encode a space that way, and never
+    /// send a bare `+` for a plus. A hand-written URL needs `%2B`.
     package static func decode(query: Span<UInt8>, appendingTo bytes: inout [UInt8]) throws(PercentError) {
         try decode(query, plus: UInt8(ascii: " "), &bytes)
     }

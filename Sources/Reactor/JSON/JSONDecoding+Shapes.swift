@@ -1,4 +1,4 @@
-/// Validates a JSON value and decodes it as an `Output`. An invalid value records a fault.
+/// Validates a JSON value and decodes it as an `Output`. An invalid value records an error.
 ///
 /// Store composite shapes, such as `.object` or `.array(of:)`, in constants, because creating one allocates.
 package struct JSONShape<Output>: Sendable {
@@ -26,7 +26,7 @@ extension JSONShape {
         }
     }
 
-    /// An object whose members `read` asks for; those it does not ask for are faults.
+    /// An object whose members `read` asks for; those it does not ask for are errors.
     package static func object(_ read: @escaping @Sendable (inout JSONFields) -> Output?) -> JSONShape {
         JSONShape { value, errors in
             var fields = JSONFields(of: value, errors)

@@ -1,21 +1,21 @@
-// Validates a body against a handler's expectations, and reports all its faults in one answer.
+// Validates a body against a handler's expectations, and reports all its errors in one answer.
 //
-//     let faults = JSONFaults()
-//     var fields = JSONFields(of: body, faults)
+//     let errors = JSONErrors()
+//     var fields = JSONFields(of: body, errors)
 //     let by = fields.optional("by", .integer(in: 1...Int64.max)) ?? 1
 //     let ttl = fields.optional("ttl", .string)
 //     fields.finish()
-//     guard faults.isEmpty else { return .invalid(faults.report(in: body)) }
+//     guard errors.isEmpty else { return .invalid(errors.report(in: body)) }
 //
-// A missing or invalid value reads as nil and records a fault. The handler continues, so that it finds the other faults
-// too. Codable would stop at the first fault, report no position in the text, and ignore unknown fields.
+// A missing or invalid value reads as nil and records an error. The handler continues, so that it finds the other
+// errors too. Codable would stop at the first error, report no position in the text, and ignore unknown fields.
 
-/// The faults found in one document so far. A class, because each nested object of the body adds to it.
+/// The errors found in one document so far. A class, because each nested object of the body adds to it.
 package final class JSONErrors {
-    /// Further faults are only counted, so that a body with a million faults does not get a huge answer.
+    /// Further errors are only counted, so that a body with a million errors does not get a huge answer.
     package static let countMax = 100
 
-    /// The number of faults found beyond `countMax`.
+    /// The number of errors found beyond `countMax`.
     package private(set) var omitted = 0
     private var entries: [Entry] = []
 
@@ -32,7 +32,7 @@ package final class JSONErrors {
 
     package var isEmpty: Bool { entries.isEmpty }
 
-    /// Records a fault in `value`, or the absence of its member `missing`.
+    /// Records an error in `value`, or the absence of its member `missing`.
     package func add(
         _ code: JSONError.Code, at value: JSONValue, missing: String? = nil, hint: @autoclosure () -> String? = nil,
         _ message: @autoclosure () -> String
@@ -44,7 +44,7 @@ package final class JSONErrors {
         entries.append(Entry(node: value.index, missing: missing, code: code, message: message(), hint: hint()))
     }
 
-    /// Returns the faults in source order, with their positions. `value` may be any value of the document.
+    /// Returns the errors in source order, with their positions. `value` may be any value of the document.
     package func report(in value: JSONValue) -> [JSONError] {
         var path = JSONPath(source: value.source, nodes: value.nodes)
         var place = JSONPlace()
@@ -68,7 +68,7 @@ package final class JSONErrors {
 package struct JSONFields: ~Escapable {
     package let errors: JSONErrors
     private let object: JSONValue
-    /// If false, the value is not an object, and no other fault is reported for it.
+    /// If false, the value is not an object, and no other error is reported for it.
     private let isObject: Bool
     /// The names asked for so far.
     private var known: [String] = []
@@ -102,7 +102,7 @@ package struct JSONFields: ~Escapable {
         return shape().read(value, errors)
     }
 
-    /// A member whose absence is a fault.
+    /// A member whose absence is an error.
     package mutating func required<Output>(_ name: String, _ shape: JSONShape<Output>) -> Output? {
         guard let value = value(name) else {
             if isObject {

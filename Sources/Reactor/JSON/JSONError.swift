@@ -22,10 +22,10 @@ package struct JSONError: Error, Hashable, Sendable {
     package let message: String
     /// A suggested fix, if there is more to say than the message does.
     package let hint: String?
-    /// A JSON pointer (RFC 6901) to the invalid value, or to where a missing member belongs. For a fault between two
+    /// A JSON pointer (RFC 6901) to the invalid value, or to where a missing member belongs. For an error between two
     /// members or elements, it points to their container.
     package let pointer: String
-    /// The byte offset of the fault.
+    /// The byte offset of the error.
     package let offset: Int
     /// 1-based. Only a line feed ends a line, alone or after a carriage return.
     package let line: Int

@@ -35,7 +35,7 @@ struct JSONScanner: ~Escapable {
         }
     }
 
-    /// Scans `true`, `false` or `null`; any other run of letters is a fault.
+    /// Scans `true`, `false` or `null`; any other run of letters is an error.
     mutating func word() throws(JSONStop) -> JSONNode.Tag {
         let start = at
         while let byte = peek, Self.isLetter(byte) {

@@ -1,7 +1,7 @@
 /// Sizes as people write them: `64KiB`, `256MB`, or a plain number of bytes.
 ///
-/// Units are spelled as the IEC and SI spell them, in capitals: `KB` is 1000 bytes and `KiB` is 1024. `64k` is a fault,
-/// because people disagree on which of the two it is.
+/// Units are spelled as the IEC and SI spell them, in capitals: `KB` is 1000 bytes and `KiB` is 1024. `64k` is an
+/// error, because people disagree on which of the two it is.
 package enum ByteSize {
     package enum Failure: Error, Equatable {
         case malformed

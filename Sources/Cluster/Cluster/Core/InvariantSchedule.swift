@@ -1,11 +1,11 @@
 import Reactor
 
 /// When a real node calls a core's `checkInvariants()`. That walks the whole state, so it happens only if the variable
-/// `TRIBE_CHECK_INVARIANTS` is set, as in the integration and chaos tests, and then after every 1,000th step.
+/// `TRIBE_CHECK_INVARIANTS` is 1, as in the integration and chaos tests, and then after every 1,000th step.
 package struct InvariantSchedule: Sendable {
     package static let variable = "TRIBE_CHECK_INVARIANTS"
     static let interval = 1_000
-    private static let isOnInProcess = HostProcess.environment(variable)?.isEmpty == false
+    private static let isOnInProcess = HostProcess.environment(variable) == "1"
 
     private var stepsLeft: Int
 

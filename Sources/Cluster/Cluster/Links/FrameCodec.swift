@@ -61,7 +61,7 @@ package enum FrameCodec {
 }
 
 /// Splits a stream into frames and reassembles messages sent in parts. Any input, in any pieces, yields frames or a
-/// fault. A fault is final.
+/// error. An error is final.
 ///
 /// The decoder buffers at most one incomplete message and one incomplete frame, plus the last appended piece. The first
 /// frame must be a short HELLO, whose link kind sets the limit for the rest, so an unauthenticated sender can make it

@@ -24,7 +24,7 @@ package struct ForwardMessage: Hashable, Sendable {
 /// Encodes forwarded requests and their answers; docs/internals/peer-protocol.md has the layout. A frame holds any
 /// number of them.
 ///
-/// Decoding never traps: any input yields messages or a fault.
+/// Decoding never traps: any input yields messages or an error.
 package enum ForwardCodec {
     /// The most bytes that a request or an answer carries: the largest value, plus room for the data around it.
     package static let bodyMax = 64 << 20 | 32 << 10

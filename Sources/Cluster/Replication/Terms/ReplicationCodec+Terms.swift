@@ -3,8 +3,8 @@ package import Cluster
 /// The messages of terms. Each list of nodes is sorted.
 ///
 ///     voteRequest       term number 8
-///     voteResponse      term number 8 | is granted 1 | memory | is from this run 1 | is vacant 1 | floor 8 | newest time 8
-///                       | lease holders | leases end in 2
+///     voteResponse      term number 8 | is granted 1 | memory | is from this run 1 | is vacant 1 | floor 8
+///                       | newest time 8 | lease holders | leases end in 2
 ///     configuration     term number 8 | edit 4 | complete | voters | allows copy reads 1 | hides 1 | hidden through 10
 ///     configurationAck  term number 8 | edit 4
 ///     memory            past 1 | promised 8 | holds all 1 | has configuration 1 | configuration

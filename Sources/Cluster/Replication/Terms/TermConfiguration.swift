@@ -1,8 +1,8 @@
 package import Cluster
 
-/// A primary's list of the nodes that have every acknowledged write, like Kafka's in-sync replica set (cache rule: terms).
-/// The gossiped `PartitionRecord` has such a list too, but this one counts only once a majority has it. So the next
-/// primary, which needs a majority's votes, is sure to hear of it.
+/// A primary's list of the nodes that have every acknowledged write, like Kafka's in-sync replica set
+/// (cache rule: terms). The gossiped `PartitionRecord` has such a list too, but this one counts only once a majority
+/// has it. So the next primary, which needs a majority's votes, is sure to hear of it.
 package struct TermConfiguration: Hashable, Sendable {
     /// At least the time at which the term began, on the hybrid clock. So even nodes that have forgotten all earlier
     /// terms begin a later one.

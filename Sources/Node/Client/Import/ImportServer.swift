@@ -57,7 +57,7 @@ struct ImportServer {
         _ = database == 0 ? try ask(words("SELECT", 0)) : try require(words("SELECT", database))
     }
 
-    /// Quotes neither the reply nor a fault, since an error about an unknown command repeats the arguments.
+    /// Quotes neither the reply nor the failure, since an error about an unknown command repeats the arguments.
     private func logIn(_ password: [UInt8]) throws(CommandFailure) {
         let command = words("AUTH") + (url.user.map { [$0] } ?? []) + [password]
         guard (try? client.send([command])) != [.status("OK")] else { return }

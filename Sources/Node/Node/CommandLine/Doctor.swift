@@ -52,7 +52,7 @@ struct Doctor: Equatable {
         case ok, warning, fault
     }
 
-    struct Diagnostic: Equatable {
+    struct Check: Equatable {
         let severity: Severity
         let subject: String
         let detail: String
@@ -60,9 +60,9 @@ struct Doctor: Equatable {
         var fix = ""
     }
 
-    private(set) var diagnostics: [Diagnostic] = []
+    private(set) var diagnostics: [Check] = []
 
-    /// No fault; warnings may be.
+    /// No error; warnings may be.
     var isWell: Bool { diagnostics.allSatisfy { $0.severity != .fault } }
 
     /// Descriptors for listeners, loops, files and links, beside the clients'.
@@ -89,108 +89,108 @@ struct Doctor: Equatable {
         diagnostics += host.libraries.map(Self.library)
     }
 
-    private static func descriptors(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
+    private static func descriptors(_ settings: NodeSettings, _ host: HostFacts) -> Check {
         // The connection limit applies to each of the two protocols.
         let needed = 2 * settings.limits.connections + descriptorsOwn
         let detail = "the limit is \(host.descriptorMax); limits.connections needs \(needed)"
         guard host.descriptorMax < needed else {
-            return Diagnostic(severity: .ok, subject: "open files", detail: detail)
+            return Check(severity: .ok, subject: "open files", detail: detail)
         }
         let severity = host.descriptorMax < needed / 2 ? Severity.fault : .warning
-        return Diagnostic(
+        return Check(
             severity: severity, subject: "open files", detail: detail,
             fix:
                 "raise it (`ulimit -Hn \(needed)`, or LimitNOFILE=\(needed) in the unit) or lower limits.connections"
         )
     }
 
-    private static func memory(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
+    private static func memory(_ settings: NodeSettings, _ host: HostFacts) -> Check {
         let detail = "\(ByteText.rounded(settings.memory)) for the cache, out of \(ByteText.rounded(host.memoryLimit))"
         guard settings.memory > host.memoryLimit / 100 * memoryShareMax else {
-            return Diagnostic(severity: .ok, subject: "memory", detail: detail)
+            return Check(severity: .ok, subject: "memory", detail: detail)
         }
-        return Diagnostic(
+        return Check(
             severity: settings.memory > host.memoryLimit ? .fault : .warning, subject: "memory", detail: detail,
             fix: "set cache.memory to at most \(memoryShareMax)%, or give the machine or container more memory")
     }
 
-    private static func overcommit(_ host: HostFacts) -> Diagnostic {
+    private static func overcommit(_ host: HostFacts) -> Check {
         guard host.refusesOvercommit else {
-            return Diagnostic(severity: .ok, subject: "addresses", detail: "reserving them takes no memory")
+            return Check(severity: .ok, subject: "addresses", detail: "reserving them takes no memory")
         }
-        return Diagnostic(
+        return Check(
             severity: .warning, subject: "addresses",
             detail: "vm.overcommit_memory is 2, so reserved addresses count as memory",
             fix: "set vm.overcommit_memory to 0 or 1, or raise vm.overcommit_ratio")
     }
 
-    private static func loops(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
+    private static func loops(_ settings: NodeSettings, _ host: HostFacts) -> Check {
         let detail = "\(settings.loops) loops on \(host.cores) cores"
-        guard settings.loops > host.cores else { return Diagnostic(severity: .ok, subject: "loops", detail: detail) }
-        return Diagnostic(
+        guard settings.loops > host.cores else { return Check(severity: .ok, subject: "loops", detail: detail) }
+        return Check(
             severity: .warning, subject: "loops", detail: detail,
             fix: "set loops to \(host.cores): more loops than cores slow each other down")
     }
 
-    private static func clock(_ host: HostFacts) -> Diagnostic {
+    private static func clock(_ host: HostFacts) -> Check {
         guard host.wallMilliseconds >= wallMin else {
-            return Diagnostic(
+            return Check(
                 severity: .fault, subject: "clock",
                 detail: "it shows \(Timestamp(milliseconds: host.wallMilliseconds))",
                 fix: "set the clock: expiry and the order of writes depend on it")
         }
         guard host.isClockSynchronised == false else {
-            return Diagnostic(severity: .ok, subject: "clock", detail: "it is synchronised")
+            return Check(severity: .ok, subject: "clock", detail: "it is synchronised")
         }
-        return Diagnostic(
+        return Check(
             severity: .warning, subject: "clock", detail: "it is not synchronised",
             fix: "run chrony or systemd-timesyncd: a node whose clock is off by 500 ms is excluded")
     }
 
-    private static func ports(_ settings: NodeSettings, _ host: HostFacts) -> [Diagnostic] {
+    private static func ports(_ settings: NodeSettings, _ host: HostFacts) -> [Check] {
         settings.listeningAddresses.map { address in
             guard let fault = host.portErrors.first(where: { $0.address == address }) else {
                 let state = host.portHolders[address].map { "held by the running node \($0)" } ?? "free"
-                return Diagnostic(severity: .ok, subject: "port", detail: "\(address) is \(state)")
+                return Check(severity: .ok, subject: "port", detail: "\(address) is \(state)")
             }
-            return Diagnostic(
+            return Check(
                 severity: .fault, subject: "port", detail: "\(address): \(fault.reason)",
                 fix: "stop the program that uses it (`ss -ltnp`), or choose another port")
         }
     }
 
-    private static func diagnostic(of ownName: (host: String, address: String)) -> Diagnostic {
-        Diagnostic(
+    private static func diagnostic(of ownName: (host: String, address: String)) -> Check {
+        Check(
             severity: .warning, subject: "own name",
             detail: "\(ownName.host) is \(ownName.address) on this machine: the node will listen on all addresses",
             fix: "to listen on a single address, put it into the roster, or map the name to it in /etc/hosts")
     }
 
-    private static func peer(_ peer: (id: NodeID, fault: String?)) -> Diagnostic {
+    private static func peer(_ peer: (id: NodeID, fault: String?)) -> Check {
         guard let fault = peer.fault else {
-            return Diagnostic(severity: .ok, subject: "peer", detail: "\(peer.id) can be reached")
+            return Check(severity: .ok, subject: "peer", detail: "\(peer.id) can be reached")
         }
-        return Diagnostic(
+        return Check(
             severity: .warning, subject: "peer", detail: "\(peer.id): \(fault)",
             fix: "a node that cannot reach the others serves alone, and they do not see what it stores")
     }
 
-    private static func jobs(_ settings: NodeSettings, _ host: HostFacts) -> [Diagnostic] {
+    private static func jobs(_ settings: NodeSettings, _ host: HostFacts) -> [Check] {
         let keys = settings.jobs.pushKeysFile.map { path in
-            Diagnostic(
+            Check(
                 severity: host.pushKeysError == nil ? .ok : .fault, subject: "push keys",
                 detail: host.pushKeysError ?? "only its owner can read \(path)",
                 fix: host.pushKeysError == nil ? "" : PushKeys.recipe)
         }
-        let zones = Diagnostic(
+        let zones = Check(
             severity: .warning, subject: "time zones", detail: "there are none, so schedules can only use UTC",
             fix: "install the package tzdata")
         return [keys, host.hasTimeZones ? nil : zones].compactMap(\.self)
     }
 
-    private static func jobFiles(_ host: HostFacts) -> [Diagnostic] {
+    private static func jobFiles(_ host: HostFacts) -> [Check] {
         let damaged = host.damagedJobFiles.map { path, isReplaced in
-            Diagnostic(
+            Check(
                 severity: isReplaced ? .warning : .fault, subject: "job files",
                 detail: "\(path) was set aside, and its partition has \(isReplaced ? "a" : "no") new file",
                 fix: isReplaced
@@ -198,17 +198,17 @@ struct Doctor: Equatable {
                     : "check the disk. Another node sends a new replica; if none has one: tribe jobs salvage")
         }
         let missing = host.missingJobFiles.map { path in
-            Diagnostic(
+            Check(
                 severity: .fault, subject: "job files", detail: "\(path) is missing, although its log is there",
                 fix: "put it back while the node is stopped, or see docs/job-store.md")
         }
         return damaged + missing
     }
 
-    private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Diagnostic {
+    private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Check {
         guard let path = settings.secretFile else {
             let isLocal = settings.roster.allSatisfy(\.isLoopback)
-            return Diagnostic(
+            return Check(
                 severity: isLocal ? .ok : .warning, subject: "secret",
                 detail: isLocal ? "not needed: all nodes are on this machine" : "none is set",
                 fix: isLocal
@@ -216,21 +216,21 @@ struct Doctor: Equatable {
                     : "name a file with a secret in secretFile; without it, anyone who connects can join the cluster")
         }
         guard let fault = host.secretError else {
-            return Diagnostic(severity: .ok, subject: "secret", detail: "only its owner can read \(path)")
+            return Check(severity: .ok, subject: "secret", detail: "only its owner can read \(path)")
         }
-        return Diagnostic(
+        return Check(
             severity: .fault, subject: "secret", detail: fault,
             fix: "chmod \(host.secretMode) \(path); one secret per line")
     }
 
-    private static func library(_ library: (name: String, version: String)) -> Diagnostic {
+    private static func library(_ library: (name: String, version: String)) -> Check {
         let subject = library.name
         let numbers = library.version.split { !$0.isNumber }.compactMap { Int($0) }
         guard let least = versionsMin[library.name], numbers.lexicographicallyPrecedes(least) else {
-            return Diagnostic(severity: .ok, subject: subject, detail: library.version)
+            return Check(severity: .ok, subject: subject, detail: library.version)
         }
         let wanted = least.map(String.init).joined(separator: ".")
-        return Diagnostic(
+        return Check(
             severity: .fault, subject: subject, detail: "\(library.version) is too old",
             fix: "install \(wanted) or newer (scripts/install does)")
     }

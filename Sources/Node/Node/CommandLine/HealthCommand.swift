@@ -66,7 +66,7 @@ struct RunningNode: Equatable {
     let cluster: String
     /// The addresses of its HTTP, Redis and peer ports.
     let addresses: [String]
-    /// The first fault in its settings as they are now. The node may be running on earlier ones.
+    /// The first error in its settings as they are now. The node may be running on earlier ones.
     let settingsError: String?
 
     static var all: [RunningNode] {

@@ -73,7 +73,7 @@ struct ReloadCommand: ParsableCommand {
         return names
     }
 
-    /// Every fault of the settings, one a line.
+    /// Every error of the settings, one a line.
     private func refuse(_ answer: HTTPTransfer.Response, _ document: JSONDocument?) -> any Error {
         guard answer.status == 422, let document else { return NodeClient.failure(answer) }
         if options.json { return ExitCode(CommandFailure.Kind.usage.rawValue) }

@@ -57,12 +57,12 @@ struct SettingFlags: ParsableArguments {
 }
 
 extension SettingsReading {
-    /// One for each fault.
+    /// One for each error.
     var errorLines: [String] {
         errors.map(\.description) + (errorsOmitted > 0 ? ["and \(errorsOmitted) more"] : [])
     }
 
-    /// Writes every fault to standard error, and ends the command with 2 if there is one.
+    /// Writes every error to standard error, and ends the command with 2 if there is one.
     func exitIfWrong() throws {
         guard !errors.isEmpty else { return }
         HostProcess.writeToStandardError(errorLines.map { "tribe: \($0)\n" }.joined())

@@ -41,7 +41,7 @@ extension CacheService {
         }
     }
 
-    /// Adds the faults of the values, which only `CacheQuery` reads, so that one answer names them all.
+    /// Adds the errors of the values, which only `CacheQuery` reads, so that one answer names them all.
     private static func refuse(_ exchange: HTTPExchange, _ problem: Problem, allowed: [CacheQuery.Name]) {
         let head = exchange.head
         let named = problem.errors.map(\.place)

@@ -24,7 +24,7 @@ package struct Setting: Sendable {
     package let isFile: Bool
     /// Parses and stores the text of a variable or flag. Returns the problem if the text is invalid.
     let parse: @Sendable (String, SettingContext, inout NodeSettings) -> SettingProblem?
-    /// Reads and stores a value from the file, and records any faults. Returns false if it could not be read.
+    /// Reads and stores a value from the file, and records any errors. Returns false if it could not be read.
     let read: @Sendable (JSONValue, SettingContext, JSONErrors, inout NodeSettings) -> Bool
     package let value: @Sendable (NodeSettings) -> SettingValue
     /// Copies this setting's value from one `NodeSettings` to another.

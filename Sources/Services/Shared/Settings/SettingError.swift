@@ -59,7 +59,7 @@ extension SettingError.Place: CustomStringConvertible {
     }
 }
 
-/// All faults together, so that the user can fix them in one go.
+/// All errors together, so that the user can fix them in one go.
 package struct SettingErrors: Error {
     package let all: [SettingError]
 

@@ -2,8 +2,8 @@ import Cluster
 import Reactor
 
 extension SettingForm where Value == [RosterNode] {
-    /// The nodes of the cluster, whose ids and addresses must be unique. Reading continues after a fault, so that all
-    /// faults are reported.
+    /// The nodes of the cluster, whose ids and addresses must be unique. Reading continues after an error, so that all
+    /// errors are reported.
     static var roster: SettingForm {
         SettingForm(
             noun: "a list of nodes",
@@ -34,7 +34,7 @@ extension SettingForm where Value == [String] {
             parse: { _, _ in .failure(SettingProblem(.invalidValue, "webhooks belong in the settings file")) },
             show: { .list($0.map { .record([.init(name: "url", value: .text($0))]) }) },
             readJSON: { value, _, errors, _ in
-                // The fault does not quote the value, because a webhook's URL is a secret.
+                // The error does not quote the value, because a webhook's URL is a secret.
                 let url = JSONShape<String> { value, errors in
                     if let text = value.string, SettingForm<String>.isURL(text) { return text }
                     errors.add(.invalidValue, at: value, "expected a URL such as \"https://example.com/hook\"")
@@ -48,7 +48,7 @@ extension SettingForm where Value == [String] {
     private static var webhooksMax: Int { 32 }
 }
 
-/// Reads `nodes`, and records the faults of each node and the conflicts between nodes.
+/// Reads `nodes`, and records the errors of each node and the conflicts between nodes.
 private struct RosterReading {
     private let errors: JSONErrors
     /// The JSON pointer at which each id, and each address, first appeared.

@@ -37,7 +37,7 @@ struct SettingProblem: Error {
 }
 
 extension SettingForm {
-    /// Reads a value from the file. If it is invalid, records the fault and returns nil.
+    /// Reads a value from the file. If it is invalid, records the error and returns nil.
     func read(_ value: JSONValue, _ context: SettingContext, _ errors: JSONErrors, isSecret: Bool) -> Value? {
         if let readJSON { return readJSON(value, context, errors, isSecret) }
         guard kinds.contains(value.kind), let text = value.string ?? value.scalarText else {

@@ -60,14 +60,14 @@ package enum SettingOrigin: Equatable, Sendable {
     }
 }
 
-/// The result of reading the settings: the values, the origin of each, and all faults.
+/// The result of reading the settings: the values, the origin of each, and all errors.
 package struct SettingsReading: Sendable {
     package let table: SettingsTable
     package var settings: NodeSettings
     /// By key. A setting that is not listed has its default.
     package var origins: [String: SettingOrigin] = [:]
     package var errors: [SettingError] = []
-    /// The number of faults in the file that `errors` leaves out.
+    /// The number of errors in the file that `errors` leaves out.
     package var errorsOmitted = 0
     /// The file's contents, ignoring its generation and formatting. Nil if the file is missing or unreadable.
     package var contents: String?
@@ -195,7 +195,7 @@ package struct SettingsReader: Sendable {
     ) {
         let place = SettingError.Place.variable(variable.name)
         guard let setting = table.all.first(where: { $0.variable == variable.name }) else {
-            reading.errors += makeError(ofUnknown: variable.name).map { [$0] } ?? []
+            reading.errors += findError(ofUnknown: variable.name).map { [$0] } ?? []
             return
         }
         guard setting.sources != .file else {
@@ -210,9 +210,9 @@ package struct SettingsReader: Sendable {
         reading.origins[setting.key] = .variable
     }
 
-    /// An unknown variable is a fault only if it looks like a misspelled setting. Others are ignored, because a cluster
-    /// manager may derive one such as `TRIBE_PORT` from a service's name.
-    private func makeError(ofUnknown name: String) -> SettingError? {
+    /// An unknown variable is an error only if it looks like a misspelled setting. Others are ignored, because a
+    /// cluster manager may derive one such as `TRIBE_PORT` from a service's name.
+    private func findError(ofUnknown name: String) -> SettingError? {
         guard !Self.foreignVariables.contains(name) else { return nil }
         let names = table.all.filter { $0.sources != .file }.map(\.variable)
         let families = Set(table.all.filter { $0.key.contains(".") }.map { family(of: $0.variable) })

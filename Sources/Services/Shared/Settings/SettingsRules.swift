@@ -5,7 +5,7 @@ import Reactor
 /// settings name.
 struct SettingsRules {
     private(set) var settings: NodeSettings
-    /// Faults in variables and flags, including those found while reading them. Faults in the file go to `errors`.
+    /// Errors in variables and flags, including those found while reading them. Errors in the file go to `errors`.
     private(set) var found: [SettingError]
     private let table: SettingsTable
     private let origins: [String: SettingOrigin]
@@ -35,7 +35,7 @@ struct SettingsRules {
         checkFiles(root)
     }
 
-    /// Records a fault for `key` at the source of its value.
+    /// Records an error for `key` at the source of its value.
     private mutating func add(
         _ key: String, _ root: JSONValue?, _ message: String, hint: String, code: JSONError.Code = .invalidValue
     ) {

@@ -1,6 +1,6 @@
 /// Every key of the settings, in the order of the manual.
 ///
-/// This table alone defines the settings. An unlisted key is a fault in any source. A listed key is read from all
+/// This table alone defines the settings. An unlisted key is an error in any source. A listed key is read from all
 /// sources, checked, shown, reloaded and documented.
 package struct SettingsTable: Sendable {
     package let all: [Setting]

@@ -113,7 +113,7 @@ package protocol DescribedService: HTTPService {
 }
 
 extension Problem.Failure {
-    /// A fault in a request's body. An unknown field that `operation` has as a query parameter is pointed there.
+    /// An error in a request's body. An unknown field that `operation` has as a query parameter is pointed there.
     init(_ failure: JSONError, of operation: Operation?) {
         let misplaced = operation?.queryNames.first { failure.code == .unknownMember && failure.pointer == "/" + $0 }
         let hint = misplaced.map { "Send it in the URL, as the query parameter ?\($0)=" } ?? failure.hint

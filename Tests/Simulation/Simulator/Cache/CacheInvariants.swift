@@ -385,7 +385,7 @@ extension PartitionRecord {
     var text: String {
         let complete = complete.map(\.node.text).joined(separator: " ")
         let missed = isPartial ? ", without \(missed.map(\.text).joined(separator: " "))" : ""
-        return "reign \(primaryEpoch.rawValue).\(edit) of \(primary.node), complete: \(complete)\(missed)"
+        return "primary epoch \(primaryEpoch.rawValue).\(edit) of \(primary.node), complete: \(complete)\(missed)"
     }
 }
 

@@ -3,7 +3,7 @@ import Cluster
 import Reactor
 import Web
 
-// `tribe init --await-restore`. Text that cannot be read stays as it is, and `ServerFolder.check` reports its faults.
+// `tribe init --await-restore`. Text that cannot be read stays as it is, and `ServerFolder.check` reports its errors.
 extension ServerFiles {
     /// The application's URLs and tokens are still valid, so it would write before the restore, and block that.
     mutating func awaitRestore() {

@@ -93,7 +93,7 @@ struct ServerFolder {
         return paths
     }
 
-    /// As far as they can be read. `check` reports their faults.
+    /// As far as they can be read. `check` reports their errors.
     private func settings(node: String?) -> NodeSettings {
         SettingsReader(sources: SettingsSources(file: self[.settings], nodeID: node)).read().settings
     }

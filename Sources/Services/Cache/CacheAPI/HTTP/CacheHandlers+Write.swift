@@ -197,7 +197,7 @@ extension CacheHandlers {
         return false
     }
 
-    /// Adds a fault for each of these headers that the request repeats. Otherwise every occurrence but the first would
+    /// Adds an error for each of these headers that the request repeats. Otherwise every occurrence but the first would
     /// be silently ignored.
     private static func refuseRepeated(
         _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ errors: inout [Problem.Failure]

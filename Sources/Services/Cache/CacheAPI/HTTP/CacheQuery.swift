@@ -2,7 +2,7 @@ import CacheEngine
 import Reactor
 import Web
 
-/// Reads the query parameters of the routes for one key, and collects all their faults.
+/// Reads the query parameters of the routes for one key, and collects all their errors.
 ///
 /// These are the busiest routes, so their query is read in one pass, and most values need no allocation. A request that
 /// another node forwards has passed no `RequestCheck` here, so this reader also refuses unknown names.
@@ -28,8 +28,8 @@ struct CacheQuery {
     /// The longest ttl: a hundred years. A ttl is a duration, not a date.
     static let ttlMax = Interval.days(36_500)
 
-    /// Reads `query`, the raw text after the `?`. A parameter that is not in `allowed` is a fault. Otherwise a PUT with
-    /// a misspelt `ttl` would store its value forever.
+    /// Reads `query`, the raw text after the `?`. A parameter that is not in `allowed` is an error. Otherwise a PUT
+    /// with a misspelt `ttl` would store its value forever.
     init(_ query: Span<UInt8>, allowed: [Name]) {
         var seen: UInt8 = 0
         var hasWait = false
@@ -52,12 +52,12 @@ struct CacheQuery {
                 seen |= 1 &<< index
                 try read(name, raw: query.extracting(pair.value ?? 0..<0))
             } catch {
-                makeError(name, error.detail)
+                addError(name, error.detail)
             }
         }
 
-        if stale != nil, ttl == nil { makeError(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
-        if hasWait, !hasRefresh { makeError(.wait, "Without refresh= there is nothing to wait for: add refresh=.") }
+        if stale != nil, ttl == nil { addError(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
+        if hasWait, !hasRefresh { addError(.wait, "Without refresh= there is nothing to wait for: add refresh=.") }
     }
 
     /// Returns false if `query` certainly lacks the parameter `name`. Much cheaper than parsing the query.
@@ -132,7 +132,7 @@ struct CacheQuery {
         }
     }
 
-    private mutating func makeError(_ name: Name, _ detail: String) {
+    private mutating func addError(_ name: Name, _ detail: String) {
         errors.append(Problem.Failure(parameter: name.rawValue, detail))
     }
 }

@@ -4,7 +4,7 @@ import Reactor
 /// A node's answer to `PeerQuestion.move`. The previous release ends its own after `room`.
 ///
 ///     stage 1 | manifest id 8 | has disk 1 | is prepared 1 | is quiet 1 | room 8
-///     disk room 8 | budget 8 | kept 8 | time 8 | list of (cache 1 | client)
+///     disk room 8 | budget 8 | never evicted 8 | time 8 | list of (cache 1 | client)
 struct MoveReport: Equatable, Sendable {
     var stage: MoveStage
     var manifestID: UInt64

@@ -311,8 +311,8 @@ extension JobBootstrap {
         guard let best, best != allies else { return [] }
         outrankedBy = best
 
-        let witnesses = holders.filter { roster[$0] != nil && rivals[$0] == nil }.union(allies)
-        guard witnesses.allSatisfy({ use[$0] == .unused }),
+        let consulted = holders.filter { roster[$0] != nil && rivals[$0] == nil }.union(allies)
+        guard consulted.allSatisfy({ use[$0] == .unused }),
             let winner = best.compactMap({ rivals[$0] }).max(by: { $0.revision < $1.revision }),
             winner.partitions.count == partitions
         else { return [] }

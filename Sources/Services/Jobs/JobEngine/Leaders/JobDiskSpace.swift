@@ -5,7 +5,7 @@ package struct JobDiskSpace: Hashable, Sendable {
     package let fileBytes: Int
     /// Free space and the file's free pages, above `jobs.diskReserve`. Zero during a shortage.
     package let headroom: Int
-    /// The file or a snapshot has had a fault. A mere shortage is none.
+    /// The file or a snapshot has had an error. A mere shortage is none.
     package var hasError = false
 
     package init(fileBytes: Int, headroom: Int) {

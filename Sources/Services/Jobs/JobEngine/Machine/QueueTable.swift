@@ -85,7 +85,8 @@ struct QueueTable {
 
     func index(of id: QueueID) throws(DatabaseError) -> Int {
         guard let index = indexesByID[id] else {
-            throw DatabaseError(.corrupt, "a row names queue \(id.rawValue), which does not exist")
+            // Not `.corrupt`: if a bug were the cause, every copy would set its undamaged file aside at the same entry.
+            throw DatabaseError(.other, "a row names queue \(id.rawValue), which does not exist")
         }
         return index
     }

@@ -4,7 +4,7 @@ import Reactor
 final class RedoLogWriter {
     private let thread: WorkThread<RedoBatch>
 
-    /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the thread
+    /// `ended` is called on that thread, once for each batch, with its error if it has one. Returns nil if the thread
     /// cannot be started.
     init?(_ file: SyncedFile, ended: @escaping @Sendable (HostFile.Failure?) -> Void) {
         let thread = try? WorkThread<RedoBatch> { batches in

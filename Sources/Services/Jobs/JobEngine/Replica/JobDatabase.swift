@@ -248,7 +248,7 @@ extension JobDatabase {
 
     /// Commits the writes that only the redo log has. If there are none it writes nothing, so it works on a full disk.
     ///
-    /// - Parameter redo log: empty if the file is missing.
+    /// - Parameter redoLog: empty if the file is missing.
     package func replay(_ redoLog: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseError) {
         guard let storedCheckpoint else { return }
         let (writes, damage) = RedoCodec.writes(in: redoLog, of: limits.redoLogBytes, after: storedCheckpoint)

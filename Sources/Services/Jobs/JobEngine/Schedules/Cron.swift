@@ -3,7 +3,7 @@ package import Reactor
 /// A cron expression: five fields, a name like `@daily`, or `@every 90s` (docs/schedules.md).
 package struct Cron: Hashable, Sendable {
     package struct Failure: Error, Hashable, CustomStringConvertible {
-        /// The 1-based position of the character where the fault begins.
+        /// The 1-based position of the character where the error begins.
         package let position: Int
         let message: String
 

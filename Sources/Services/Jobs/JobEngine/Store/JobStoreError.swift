@@ -61,7 +61,7 @@ package enum JobStoreError: Error, Hashable, CustomStringConvertible {
         }
     }
 
-    /// Runs `body`, and converts database and file faults to `JobStoreError`.
+    /// Runs `body`, and converts database and file errors to `JobStoreError`.
     static func catching<Value>(_ body: () throws -> Value) throws(JobStoreError) -> Value {
         do {
             return try body()

@@ -7,7 +7,7 @@ import Reactor
 import Settings
 import Synchronization
 
-/// Manages this node's copy of one job partition, if it has one. Opens the file, reopens it after a fault, replaces it
+/// Manages this node's copy of one job partition, if it has one. Opens the file, reopens it after an error, replaces it
 /// with a leader's snapshot, and removes it when the partition has moved to other nodes.
 ///
 /// All partitions run on the first loop, where they share the outbox and the links. No method awaits, so requests reach

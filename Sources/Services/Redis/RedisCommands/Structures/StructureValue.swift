@@ -34,7 +34,7 @@ extension StructureValue {
     }
 }
 
-/// How handlers get at structures. An absent key reads as an empty value, and faults become Redis' errors.
+/// How handlers get at structures. An absent key reads as an empty value, and errors become Redis' errors.
 extension Keyspace {
     @inline(__always)
     func read<Value: StructureValue>(

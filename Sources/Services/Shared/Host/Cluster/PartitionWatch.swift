@@ -38,7 +38,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     private static let interval = Interval.milliseconds(100)
     private static let databases = DatabaseID.allDurable
-    /// The minimum time between two censuses, as a multiple of the time that one takes.
+    /// The minimum time between two counts, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
 
     /// `tell` is called on the first loop, and never from within this initializer.

@@ -2,7 +2,7 @@ import Reactor
 
 /// Reading the tokens file (`tokensFile`).
 package enum TokenFile {
-    /// Returns the file's entries, or throws all its faults at once.
+    /// Returns the file's entries, or throws all its errors at once.
     package static func read(_ path: String) throws(Failures) -> [TokenEntry] {
         let contents: [UInt8]
         do throws(HostFile.Failure) {

@@ -41,7 +41,7 @@ extension TokenTable {
     /// The size limit of a tokens file, in bytes.
     static let fileMax = 4 << 20
 
-    /// Parses a tokens file, or throws all its faults at once.
+    /// Parses a tokens file, or throws all its errors at once.
     package static func entries(in text: Span<UInt8>) throws(TokenErrors) -> [TokenEntry] {
         switch read(text) {
         case .success(let entries): return entries
@@ -63,7 +63,7 @@ extension TokenTable {
     }
 }
 
-/// All faults of a tokens file, each with its position.
+/// All errors of a tokens file, each with its position.
 package struct TokenErrors: Error {
     package let errors: [JSONError]
 }
@@ -139,7 +139,7 @@ private enum TokenShapes {
         TokenName.isValid(text) ? text : nil
     }
 
-    /// The fault does not quote the value, because the user may have written the token itself.
+    /// The error does not quote the value, because the user may have written the token itself.
     private static let digest = JSONShape<SHA256Digest> { value, errors in
         if let text = value.string, let digest = SHA256Digest(hex: text.utf8.span) { return digest }
         errors.add(

@@ -78,7 +78,7 @@ import Testing
             }
         }
 
-        /// Some scripts keep to a few keys, so that their edits outgrow what a `InPlaceUndo` records.
+        /// Some scripts keep to a few keys, so that their edits outgrow what an `InPlaceUndo` records.
         mutating func script() -> String {
             let keys = (0..<pick([1, 3, 40])).map { _ in (pick(kinds), pick(sizes)) }
             return (0..<Int.random(in: 1...pick([4, 30, 300]), using: &random)).map { _ in
