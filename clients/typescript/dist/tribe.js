@@ -994,8 +994,8 @@ e)&&e>=t&&e<=n);const oneOf=(...t)=>expecting(`one of ${t.map(e=>`"${e}"`).join(
 const timeBefore=(t,e)=>expecting(`a time within ${delaySpanMax} ${e}`,e=>timeOf(e)>=0&&timeOf(e)<=t());
 const notIn=e=>expecting(`no such option in ${e}`,()=>false);const objectOf=(a,...o)=>(e,t)=>{expecting("an object",
 e=>typeof e==="object")(e,t);for(const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(a
-).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown member`);if(s!=null)a[n](s,r);else if(o.includes(
-n))throw new Refusal(422,"invalid_body",`${r} is missing`)}};const limitRule=allOf(objectOf({key:nameRule,
+).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown field`);if(s!=null)a[n](s,r);else if(o.includes(n
+))throw new Refusal(422,"invalid_body",`${r} is missing`)}};const limitRule=allOf(objectOf({key:nameRule,
 concurrency:integerIn(1,1e4),rate:objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","per")},"key"),
 expecting("concurrency, rate or both",e=>e.concurrency||e.rate));const backoffRule=allOf(objectOf({kind:oneOf("fixed",
 "linear","exponential"),base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),jitter:expecting("0 to 1",
@@ -1027,7 +1027,7 @@ runAt:a,debounce:o,replace:i,startBy:c},"/job");if(payloadBytesOf(e)>planBytesMa
 `/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){objectOf({
 types:eachName,max:integerIn(1,1e3),lease:spanBetween("100ms","1d")})({types:e,max:t,lease:n},"")}
 function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
-)throw new Refusal(422,"invalid_body",`/${r} is an unknown member`);return{seen:t,from:n}}const jobStates=["scheduled",
+)throw new Refusal(422,"invalid_body",`/${r} is an unknown field`);return{seen:t,from:n}}const jobStates=["scheduled",
 "ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,o
 ]=listFilters.map(e=>t.get(e)??undefined);const i=Boolean(r||a||o);const c=[e,n,r,o].every(e=>e===undefined||isJobName(e
 ))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&i)&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!c

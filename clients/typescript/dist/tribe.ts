@@ -6452,7 +6452,7 @@ const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (
   expecting('an object', value => typeof value === 'object')(object, pointer)
   for (const name of [...required, ...Object.keys(object)]) {
     const [value, place] = [object[name], `${pointer}/${name}`]
-    if (!Object.keys(rules).includes(name)) throw new Refusal(422, 'invalid_body', `${place} is an unknown member`)
+    if (!Object.keys(rules).includes(name)) throw new Refusal(422, 'invalid_body', `${place} is an unknown field`)
     if (value != null) rules[name]!(value, place)
     else if (required.includes(name)) throw new Refusal(422, 'invalid_body', `${place} is missing`)
   }
@@ -6557,7 +6557,7 @@ function checkLease({ types, max, lease }: Record<string, unknown>): void {
 function retryRequestOf(body: string): { seen?: { state: string; at?: string }; from?: string } {
   const { if: seen, from, ...others } = JSON.parse(body)
   const [unknown] = Object.keys(others)
-  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown member`)
+  if (unknown !== undefined) throw new Refusal(422, 'invalid_body', `/${unknown} is an unknown field`)
   return { seen, from }
 }
 
