@@ -74,7 +74,7 @@ final class FuzzEntries: FuzzSubject {
         parts = TreeEntry()
         table.dropAll(at: 0)
         let left = [
-            table.use.trees, table.charges.kept.bytes, table.roles.foreignCount, table.partitions[0].tombstones,
+            table.use.trees, table.charges.neverEvicted.bytes, table.roles.foreignCount, table.partitions[0].tombstones,
         ]
         check(left == [0, 0, 0, 0], "an empty table still counts \(left)")
         return isAccepted

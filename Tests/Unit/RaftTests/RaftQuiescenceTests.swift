@@ -35,7 +35,7 @@ struct RaftQuiescenceTests {
                     if bench.now.milliseconds % CoalescedHeartbeat.interval.milliseconds < 10,
                         !withoutCoalescedHeartbeats.contains(name)
                     {
-                        heartbeat(from: name)
+                        coalescedHeartbeat(from: name)
                     }
                 }
                 while let letter = bench.wire.first {

@@ -74,7 +74,7 @@ final class DurableWatch {
         guard let node = machine.process?.node, let news = machine.process?.news else { return }
         machine.process?.news = []
         for item in news { note(item, of: machine.index, world) }
-        if let fault = node.core.fault { fail(.readableLog, "n\(machine.index + 1) finds it \(fault)", world) }
+        if let fault = node.core.failure { fail(.readableLog, "n\(machine.index + 1) finds it \(fault)", world) }
         do {
             for reply in node.replies { try ledger.note(reply) }
         } catch {

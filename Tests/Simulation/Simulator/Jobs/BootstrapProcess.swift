@@ -107,7 +107,7 @@ struct BootstrapProcess: SimulatedProcess {
                 let founded = found()
                 saving.append((core.record, founded))
                 calls.append(.persist(0, name: "record", core.record.bytes))
-            case .requestVote(let node, let question):
+            case .ask(let node, let question):
                 guard let peer = links.peers.first(where: { $0.id == node }) else { continue }
                 unanswered[node, default: []].insert(question)
                 links.send(.question(question), to: peer, calls: &calls)

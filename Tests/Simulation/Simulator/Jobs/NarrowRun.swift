@@ -15,7 +15,7 @@ struct NarrowLink {
 
     /// Returns false if the message is for the control link.
     mutating func enqueue(_ envelope: RaftEnvelope, at now: MonotonicTime) -> Bool {
-        guard case .append(let append) = envelope.message.body, !append.entries.isEmpty else { return false }
+        guard case .appendEntries(let append) = envelope.message.body, !append.entries.isEmpty else { return false }
         let bytes = append.entries.reduce(0) { $0 + $1.size }
         bytesSent += bytes
         let start = max(now, queue.last?.due ?? now)

@@ -44,6 +44,6 @@ import Testing
         let report = try PartitionsReport(answer: json.bytes)
         #expect(report.partitions.count == 1_024)
         #expect(report.partitions.allSatisfy { $0.primary == "n1" && $0.complete == ["n1"] && $0.unfilled.isEmpty })
-        #expect(!report.partitions.contains { $0.moving || $0.primaryEpoch != 1 })
+        #expect(!report.partitions.contains { $0.moving || $0.reign != 1 })
     }
 }
