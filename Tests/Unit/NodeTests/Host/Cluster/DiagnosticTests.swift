@@ -59,8 +59,8 @@ struct DiagnosticTests {
     }
 
     @Test func theListHasEveryDiagnosticKindAndEveryCondition() throws {
-        let file = Self.root.appending(path: "Sources/Services/Shared/Host/Status/TroubleCatalogue.swift")
-        let count = try String(contentsOf: file, encoding: .utf8).ranges(of: "= Trouble(").count
+        let file = Self.root.appending(path: "Sources/Services/Shared/Host/Status/DiagnosticCatalogue.swift")
+        let count = try String(contentsOf: file, encoding: .utf8).ranges(of: "= DiagnosticKind(").count
         #expect(
             Set(DiagnosticKind.all.map(\.text)).count == count && Set(DiagnosticKind.all.map(\.name)).count == count)
         #expect(Set(DiagnosticKind.all.flatMap(\.conditions)) == Set(DiagnosticKind.Condition.allCases))
@@ -68,7 +68,7 @@ struct DiagnosticTests {
 
     @Test func theManualsTablesAreThoseOfTheCatalogue() throws {
         let file = Self.root.appending(path: "docs/troubleshooting.md")
-        let mark = "<!-- TroubleCatalogue.swift -->\n"
+        let mark = "<!-- DiagnosticCatalogue.swift -->\n"
         var parts = try String(contentsOf: file, encoding: .utf8).components(separatedBy: mark)
         try #require(parts.count == 5)
         parts[1] = "\n" + Self.table(of: [.degradesNode, .degradesCluster]) + "\n"
