@@ -1,4 +1,5 @@
 """Nodes to test: release binaries on free ports, driven from outside and looked at again when they have ended."""
+import os
 import sys
 import uuid
 from pathlib import Path
@@ -30,6 +31,12 @@ LONGEST_FILES = [f"test_{name}.py" for name in (
     "shop_day", "package", "typescript_cache", "jobs_splits", "jobs_redo", "alerts", "page", "bytes_across_protocols",
     "page_jobs", "redis_failover", "page_incident", "typescript_services", "typescript_real_world", "typescript_logic",
     "production_page", "shop", "sweep")]
+
+
+def pytest_runtest_logreport(report):
+    """Names a failure at once, because the whole suite takes an hour. Workers leave that to their controller."""
+    if report.failed and "PYTEST_XDIST_WORKER" not in os.environ:
+        print(f"\nfailed: {report.nodeid}", flush=True)
 
 
 def pytest_configure(config):
