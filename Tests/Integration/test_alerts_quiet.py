@@ -106,4 +106,4 @@ def test_figures_and_probes_tell_the_truth(cluster):
     probes = [send(node, "GET", f"/readyz?{query}", Host="balancer.example") for query in ("majority", "verbose")]
     assert [probe.status for probe in probes] == [200, 403]
     node.settings_file.write_text("{")
-    assert "have a fault" in tribe("health", "--node", "no-such-node").stderr
+    assert "have an error" in tribe("health", "--node", "no-such-node").stderr

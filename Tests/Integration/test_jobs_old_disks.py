@@ -108,7 +108,7 @@ def test_a_recovery_is_refused_until_the_old_directory_is_gone():
         for node in (stale, sound):
             wait_for_doubt(node)
             refused = tribe("jobs", "recover", "n1", "n3", "--accept-loss", "--url", node.url)
-            assert refused.returncode != 0 and "the wrong copy" in refused.stderr, refused
+            assert refused.returncode != 0 and "the wrong replica" in refused.stderr, refused
 
         stale.kill()
         shutil.rmtree(data(stale))

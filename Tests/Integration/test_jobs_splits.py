@@ -58,7 +58,7 @@ def test_a_copy_from_a_later_snapshot_is_set_aside_and_new_jobs_stay(tmp_path):
         wait_until(lambda: groups(first)[0]["leader"] == "n2", "the preferred survivor leads", 30)
         latest.start()
         new |= fill(first, each=50)
-        assert "docs/job-store.md" in status_says(first, "n3: 4 of its job files differed from the other copies")
+        assert "docs/job-store.md" in status_says(first, "n3: 4 of its job files differed from the other replicas")
         wait_until_copied(cluster)
         first.kill()
         assert set(all_jobs(latest)) == old | new
