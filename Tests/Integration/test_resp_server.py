@@ -185,6 +185,7 @@ def test_config_set_does_all_or_nothing(redis):
 def test_tools_set_at_their_start_what_redis_has(start_node):
     node = start_node(memory="64MiB")
     with RESPConnection(node.resp_port) as redis:
+        assert redis.call("SELECT", 16) == OK
         for name, value, in_force in [
                 ("maxmemory", "32mb", b"33554432"), ("maxmemory", "0", b"67108864"),
                 ("maxmemory-policy", "noeviction", b"noeviction"),
