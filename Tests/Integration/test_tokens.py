@@ -264,6 +264,8 @@ def test_a_removed_token_is_refused_within_a_second_and_no_other_request_fails(n
     with RESPConnection(node.resp_port) as setter:
         assert setter.call("AUTH", tokens.text("web")) == OK
         assert setter.call("SET", "load", "v") == OK
+    with Connection(node.port) as setter:
+        assert setter.request("PUT", "/v1/cache/load", tokens.bearer("web"), b"v").status == 201
     staying = [kind(node, "web") for kind in (HTTPCaller, RESPCaller) for _ in range(2)]
     leaving = [kind(node, "gone") for kind in (HTTPCaller, RESPCaller) for _ in range(2)]
     for caller in staying + leaving:
