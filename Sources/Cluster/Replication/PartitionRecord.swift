@@ -71,11 +71,10 @@ package struct PartitionRecord: Hashable, Sendable {
     package var primary: CopyID
     /// The copies known to hold every acknowledged write, including the primary. Sorted.
     package var complete: [CopyID]
-    /// Nodes that may hold entries that this primary epoch has never seen. Sorted. The primary epoch is partial until
-    /// this is empty.
+    /// Nodes that may hold entries that this primary has never seen. Sorted. Its epoch is partial until this is empty.
     package var missed: [NodeID]
-    /// The last record of the whole primary epoch that this partial one follows. Nil if this primary epoch is whole, or
-    /// if no earlier whole primary epoch was known.
+    /// The last record of the whole primary epoch that this partial one follows. Nil if this one is whole, or if no
+    /// earlier whole one was known.
     package var base: RecordVersion?
 
     /// A record with a higher edit is refused, because it would leave too little room for further edits.
@@ -109,9 +108,9 @@ package struct PartitionRecord: Hashable, Sendable {
     /// alive.
     ///
     /// Without `base` the order would have cycles: the record of a node that slept through a whole primary epoch beats
-    /// the partial primary epoch that followed, which beats the dead whole primary epoch, which beats the sleeper. A
+    /// the partial one that followed, which beats the dead whole one, which beats the sleeper. A
     /// base with only the primary epoch would still have cycles: if a dead primary's last edit removed some copies, an
-    /// earlier edit that lists them beats the partial primary epoch that followed the last edit. See
+    /// earlier edit that lists them beats the partial one that followed the last edit. See
     /// docs/internals/replication.md.
     ///
     /// - Parameter isAlive: whether the copy's node is alive with the same boot id.

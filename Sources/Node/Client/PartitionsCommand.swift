@@ -49,7 +49,7 @@ package struct PartitionsCommand: ParsableCommand {
 struct PartitionsReport: Decodable {
     struct Partition: Decodable {
         let id: Int
-        /// Nil: there is no primary at the moment.
+        /// Nil while the partition has no primary.
         let primary: String?
         let copies: [String]
         let complete: [String]

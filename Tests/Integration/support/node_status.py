@@ -1,4 +1,4 @@
-"""What a node says of its health, in `tribe status`, in its metrics and in its log."""
+"""A node's reports of its health, in `tribe status`, in its metrics and in its log."""
 from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection

@@ -318,7 +318,7 @@ struct ReplicaPrimaryEpochTests {
         #expect(network.primaryEpoch(0) > used)
     }
 
-    /// What was answered in a former primary epoch of the same primary counts in no later one
+    /// A reply from an earlier primary epoch counts in no later one, even at the same primary
     /// (cache rule: complete replicas).
     @Test func anAnswerToAFormerPrimaryEpochCountsForNothing() throws {
         let network = try ReplicaNetwork.settled()

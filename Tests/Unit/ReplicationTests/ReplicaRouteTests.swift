@@ -74,7 +74,7 @@ struct ReplicaRouteTests {
         #expect(network[3].replica.route(isRead: false, hops: 1) == .wait)
     }
 
-    /// Whoever speaks in the name of a lesser primary epoch is told the one in force (cache rule: routing).
+    /// A node that sends an outdated primary epoch gets the current record (cache rule: routing).
     @Test func aMessageOfALostPrimaryEpochIsAnsweredWithTheRecord() throws {
         let network = try ReplicaNetwork.settled()
         let record = try #require(network[1].replica.record)

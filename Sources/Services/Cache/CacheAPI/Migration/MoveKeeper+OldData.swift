@@ -5,8 +5,8 @@ import Reactor
 import Replication
 import Settings
 
-// What only the move of database 0 needs (durable rule: first move). It runs by itself, and before any client is
-// served.
+// The steps that only the move of database 0 needs (durable rule: first move). It runs by itself, and before any
+// client is served.
 //
 // Once all nodes are linked, the old keys of databases 8 to 15 move into their logs. The mover then opens gate 14,
 // unless it finds an objection. No client reaches old data, so the snapshot that the node started from stays good until

@@ -242,8 +242,7 @@ package final class MemoryAccount: MemoryBudget {
         neverEvictedByDatabase[database.index].value.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// What `neverEvicted` is once loads and drops of durable databases have ended. Unlike `neverEvicted`, it does not
-    /// dip meanwhile.
+    /// The value of `neverEvicted` once loads and drops of durable databases have ended. It does not dip meanwhile.
     var neverEvictedAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
 
     /// The size of all never-evicted entries, including durable databases on other nodes. `neverEvictedMax` limits it.

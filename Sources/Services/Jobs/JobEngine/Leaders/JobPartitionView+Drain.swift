@@ -20,7 +20,7 @@ package enum DrainObstacle: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension JobPartitionView {
-    /// What keeps the group from confirming writes at once if `own` stops (job rule: drain). A copy on a short disk
+    /// Why the group could not confirm writes at once if `own` stopped (job rule: drain). A copy on a short disk
     /// counts, since it still takes entries.
     package func drainObstacles(of own: RaftMember) -> [DrainObstacle] {
         let others = members.voters.filter { $0 != own }

@@ -1,7 +1,7 @@
 import Cluster
 package import Raft
 
-/// What a copy tells of its log, so that a sole voter which has forgotten a part of it is found out
+/// A copy's summary of its log, so that a sole voter which has forgotten a part of it is found out
 /// (job rule: sole voter).
 ///
 /// The ends of two logs cannot tell that: a sole voter begins a new term at each start, so its end is the later one.

@@ -1,6 +1,6 @@
 import Reactor
 
-// What a new job does to the holder of its key, and how a job learns that a newer one has its work
+// A new job's effect on the holder of its key, and how a job learns that a newer one has its work
 // (job rules: debounce, superseded jobs, unique keys).
 
 extension JobMachine {
