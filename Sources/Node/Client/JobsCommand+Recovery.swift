@@ -38,7 +38,7 @@ extension JobsCommand {
         static let configuration = CommandConfiguration(
             abstract: "Restart queues and durable databases that have lost most of their replicas.",
             discussion: """
-                They go on from the best copy that is left, or empty if there is none. Jobs may be lost, and so may \
+                They go on from the best replica left, or empty if there is none. Jobs may be lost, and so may \
                 confirmed writes to durable databases. Make sure that an unreachable node is stopped. The token needs \
                 the role admin.
 
