@@ -1,4 +1,4 @@
-# For a tag such as v0.12.0, builds the packages for amd64 and arm64, tests an upgrade from the last release and the way
+# For a tag such as v0.13.0, builds the packages for amd64 and arm64, tests an upgrade from the last release and the way
 # back, and attaches the packages and their checksums to a GitHub release. The images are kept as artifacts of the run.
 name: Release
 

@@ -134,7 +134,7 @@ static const uint8_t tribe_client_tgz[] = {
 #embed "../../../clients/typescript/dist/tribe-client.tgz"
 };
 static const uint8_t tribe_sdk_whl[] = {
-#embed "../../../clients/python/dist/tribe_sdk-0.12.0-py3-none-any.whl"
+#embed "../../../clients/python/dist/tribe_sdk-0.13.0-py3-none-any.whl"
 };
 
 #define ASSET(name, bytes) {name, bytes, sizeof bytes}
@@ -183,7 +183,7 @@ static const tribe_asset assets[] = {
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),
-    ASSET("tribe_sdk-0.12.0-py3-none-any.whl", tribe_sdk_whl),
+    ASSET("tribe_sdk-0.13.0-py3-none-any.whl", tribe_sdk_whl),
 };
 
 const tribe_asset *tribe_asset_at(size_t index) {

@@ -60,7 +60,7 @@ from ._runs import LogFilter, Run, around_job, current_job
 from ._settings import configure
 from ._worker_hooks import on_worker_start, on_worker_stop
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"
 
 __all__ = [
     "Breaker", "BreakerOpen", "CachedFunction", "Discard", "FailedResponse", "Job", "LogFilter", "Options", "Prepared",

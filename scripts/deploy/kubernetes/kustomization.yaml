@@ -1,6 +1,6 @@
 # Once: `docker run --rm tribe secrets > secrets.env`. Then, and after each edit: `kubectl apply -k .`
 resources: [tribe.yaml, backup.yaml]
-images: [{name: tribe, newName: registry.example.com/tribe, newTag: 0.12.0}]
+images: [{name: tribe, newName: registry.example.com/tribe, newTag: 0.13.0}]
 # The number of nodes in cluster.json.
 replicas: [{name: tribe, count: 3}]
 # Nodes reread the file. With a hash in its name, each edit would restart them.
