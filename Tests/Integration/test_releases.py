@@ -6,11 +6,12 @@ from contextlib import closing, contextmanager
 
 import pytest
 from channels import Listener, grant
-from cluster import Cluster
+from cluster import Cluster, tribe
 from receiver import send
 from recordings import *
 from recordings import expect_replies
 from releases import CRASHED_SETTINGS, CRASHED_WRITES, RELEASES, SETTINGS, redis_output
+from upgraded_clusters import is_durable
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -41,11 +42,15 @@ def started(prepared):
 @each_release_with("data.tar.xz")
 def test_data_directories_open(file, expected, started):
     with started(3, SETTINGS | expected.get("settings", {}), file) as cluster:
+        if "lost" in expected:
+            expect_warning_of_loss(cluster, expected["lost"])
         expect_contents(cluster, expected)
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
         expect_migrated_tables(cluster)
-        expect_upgrade_to_finish(cluster)
+        if not was_finished_by_this_release(file):
+            expect_upgrade_to_finish(cluster)
+        expect_finished_upgrade(cluster)
         expect_unique_key_to_hold(cluster["n2"])
         expect_replies(cluster["n2"], expected["redis"])
         expect_answers(cluster, {path: answer for path, answer in expected["answers"].items() if "/v1/cache/" in path})
@@ -81,6 +86,8 @@ def test_leases_are_replayed_by_the_rules_of_their_time(file, started):
         expect_answers(cluster, busy["answers"])
         for job, token in busy["tokens"].items():
             ask(cluster["n1"], "POST", f"/v1/jobs/{job}/complete", {"token": token})
+        for repeated_cancellation in busy.get("fences", []):
+            assert ask(cluster["n1"], "POST", repeated_cancellation, {})["jobs"] == 0
 
 
 @each_release_with("cache.tar.xz")
@@ -130,8 +137,8 @@ def expect_contents(cluster: Cluster, expected: dict):
     if "replaced" in expected:
         again = {"type": "mail", "queue": "replaced", "delay": "1h", "replace": "booking:7"}
         assert ask(first, "POST", "/v1/jobs", again)["id"] == expected["replaced"]
-    # A sequence hands out one job, however many are asked for.
-    for queue, most in (("turns", 1), ("sequence", 9)):
+    # A sequence or a schedule hands out one job, however many are asked for.
+    for queue, most in (("turns", 1), ("sequence", 9), ("gated", 9)):
         for next_id in expected.get(queue, []):
             (job,) = ask(third, "POST", f"/v1/queues/{queue}/lease", {"max": most})["jobs"]
             assert job["id"] == next_id
@@ -177,9 +184,23 @@ def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
             assert listener.position == position
 
 
+def expect_warning_of_loss(cluster: Cluster, databases: list[int]):
+    warning = f"lost the keys of database {', '.join(map(str, databases))} in a crash"
+    wait_until(lambda: warning in json.dumps(cluster["n1"].get("/v1/cluster/status")), "the status names the loss", 20)
+
+
+def was_finished_by_this_release(file) -> bool:
+    """The next release has an upgrade of its own to finish, even with this data."""
+    version = tribe("--version").stdout.strip()
+    return file.parent.name in (version, f"{version}-moving")
+
+
+def asks_for_finish(node) -> bool:
+    return any("tribe upgrade finish" in note for note in node.get("/v1/cluster/status").get("notes", []))
+
+
 def expect_upgrade_to_finish(cluster):
-    for node in cluster.nodes:
-        assert "tribe upgrade finish" in node.get("/v1/cluster/status")["notes"][0]
+    wait_until(lambda: all(map(asks_for_finish, cluster.nodes)), "all nodes ask for the finish", 20, 0.1)
 
     first, _, last = cluster.nodes
     assert last.stop() == 0
@@ -189,6 +210,13 @@ def expect_upgrade_to_finish(cluster):
     wait_until(lambda: send(first, "POST", FINISH, {"confirm": False, "caches": []}).status == 200, "n3 is back", 20)
     run(first, "upgrade", "finish", "--yes")
     cluster.wait_until_settled()
+
+
+def expect_finished_upgrade(cluster):
+    def has_moved(node) -> bool:
+        return [database for database in range(23) if is_durable(node, database)] == list(range(16))
+
+    wait_until(lambda: all(map(has_moved, cluster.nodes)), "0 to 15 are durable, and 16 to 22 are caches", 20, 0.1)
     for node in cluster.nodes:
         assert "notes" not in node.get("/v1/cluster/status")
 

@@ -27,6 +27,7 @@ from releases import (
     redis_output,
 )
 from resp_client import CACHE
+from waiting import wait_until
 
 LAST_CACHE = 22
 YEAR_2100 = 4_102_444_800
@@ -66,6 +67,10 @@ class Recorder:
         replaced = self.store_replaced_job()
         turns = self.store_turns()
         sequence = self.store_sequence()
+        self.store_blocked_sequence()
+        gated = self.store_gated_schedule()
+        self.store_joined_ticks()
+        self.store_edits()
         parent = self.store_family()
         self.store_rules()
         self.store_entries()
@@ -80,7 +85,7 @@ class Recorder:
             "dead": {dead: self.read(dead)},
             "redis": [[words, redis_output(self.node, words)] for words in self.commands],
             "order": order, "events": events, "parent": parent, "replaced": replaced, "turns": turns,
-            "sequence": sequence}
+            "sequence": sequence, "gated": gated}
 
     def store_jobs(self) -> list[str]:
         """Returns the jobs of the queue `ready`, in the order in which they are leased."""
@@ -174,6 +179,49 @@ class Recorder:
         """Returns the jobs of one sequence in their order, which their priorities would reverse."""
         return [self.enqueue("sequence", sequence="order:7", priority=priority) for priority in (1, 5, 9)]
 
+    def store_blocked_sequence(self) -> None:
+        dead, _ = (self.enqueue("blocked", sequence="order:8") for _ in range(2))
+        self.settle("blocked", "fail", error={"message": "no such order"}, retry=False)
+        self.paths[f"/v1/jobs/{dead}"] = ("state", "sequence")
+
+    def store_gated_schedule(self) -> list[str]:
+        """Returns the jobs of a schedule that runs them one at a time, although their limit allows more."""
+        path = "/v1/queues/gated/schedules/gated"
+        job = {"type": "report", "limit": {"key": "shop-7", "concurrency": 5}}
+        self.ask("PUT", path, {"cron": "0 3 29 2 *", "job": job, "overlap": False, "paused": True})
+        self.paths[path] = ("job", "overlap", "storedAt")
+        jobs = [self.ask("POST", f"{path}/run", {})["id"] for _ in range(3)]
+        self.paths |= {f"/v1/jobs/{job_id}": () for job_id in jobs}
+        return jobs
+
+    def store_joined_ticks(self) -> None:
+        """A schedule's job sleeps, and the later ticks share one job behind it."""
+        path = "/v1/queues/ticks/schedules/ticks"
+        self.ask("PUT", path, {"cron": "@every 1s", "job": {"type": "tick"}})
+        job = self.lease("ticks", wait="5s")
+        self.ask("POST", f"/v1/jobs/{job['id']}/wait", {"token": job["token"], "name": "rest", "delay": FAR})
+        wait_until(lambda: self.ask("GET", path).get("joinedTicks"), "a tick has joined another", 20, 0.1)
+        self.ask("POST", f"{path}/pause")
+        self.paths[path] = ("joinedTicks", "paused")
+        self.paths["/v1/queues/ticks"] = ("counts",)
+
+    def store_edits(self) -> None:
+        """A job gets another payload, one of its steps another result, and one step is forgotten."""
+        path = f"/v1/jobs/{self.enqueue('edited')}"
+        lease = {"token": self.lease("edited")["token"]}
+        for name in ("price", "charge"):
+            self.ask("POST", f"{path}/step", lease | {"name": name, "result": 52})
+        self.ask("POST", f"{path}/wait", lease | {"name": "rest", "delay": FAR})
+        for edit in ({"payload": {"to": "Ada"}}, {"step": "price", "result": 520}, {"step": "charge"}):
+            self.ask("POST", f"{path}/edit", edit)
+        self.paths[f"{path}/steps"] = ()
+
+    def store_fence(self, key: str) -> str:
+        """Returns a cancellation by tag, whose repeats spare newer jobs for a day."""
+        path = f"/v1/jobs/cancel?queue=fenced&tag=shop&once={key}"
+        self.ask("POST", path, {})
+        return path
+
     def store_running_jobs(self) -> dict[str, str]:
         """Makes entries whose effect depends on the version of the rules. Returns the tokens of the open leases."""
         self.store_turns()
@@ -221,7 +269,7 @@ class Recorder:
     def store_entries(self) -> None:
         self.ask("PUT", "/v1/cache/user:1?tags=vip", {"name": "Ada"}, **{"Content-Type": "application/json"})
         self.paths["/v1/cache/user:1"] = ()
-        for database in (0, 1, 7, 9, CACHE, LAST_CACHE):
+        for database in (*range(8), 9, *range(CACHE, LAST_CACHE + 1)):
             self.write(database, ["SET", "where", f"database {database}", "EXAT", YEAR_2100])
             self.note_reads(database, "GET where", "EXPIRETIME where")
         for database in (1, CACHE):
@@ -345,6 +393,7 @@ def record_busy(folder: Path) -> None:
     with started(1, CRASHED_SETTINGS) as cluster:
         (node,) = cluster.nodes
         recorder = Recorder(node)
+        fences = [recorder.store_fence("in-the-tables")]
         for number in range(BUSY_WRITES):
             if number == BUSY_WRITES - BUSY_LATE_WRITES:
                 time.sleep(COMMIT_SECONDS)
@@ -352,13 +401,16 @@ def record_busy(folder: Path) -> None:
 
         recorder.paths.clear()
         tokens = recorder.store_running_jobs()
-        answers = {path: recorder.read(path, ("state", "attempt")) for path in recorder.paths}
+        fences.append(recorder.store_fence("in-the-redo-file"))
+        edited = recorder.enqueue("fenced", tags=["shop"])
+        recorder.ask("POST", f"/v1/jobs/{edited}/edit", {"payload": "edited"})
+        answers = {path: recorder.read(path, ("state", "attempt", "payload")) for path in recorder.paths}
         node.kill()
 
         assert stored_queues(node) == {"default"}, "the leases have reached SQLite already; try again"
         pack_data(cluster, folder / "busy.tar.xz")
         (folder / "busy.json").write_text(
-            json.dumps({"recorded": int(time.time()), "answers": answers, "tokens": tokens}))
+            json.dumps({"recorded": int(time.time()), "answers": answers, "tokens": tokens, "fences": fences}))
 
 
 def stored_queues(node: ClusterMember) -> set[str]:
