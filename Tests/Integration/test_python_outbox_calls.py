@@ -18,7 +18,6 @@ from tribe_sdk.sqlalchemy import (
 )
 
 STORED = reply(202, {"id": "1"})
-OLD_NODE = reply(422, {"code": "invalid_parameter", "errors": [{"parameter": "once", "detail": "is not known"}]})
 
 
 @pytest.mark.parametrize("call", [
@@ -88,9 +87,8 @@ def test_a_tag_that_begins_like_the_outboxs_own_keeps_its_order(dev, shop, queue
     assert (shop.table.flush().sent, queue.states()) == (2, {"newer": "ready"})
 
 
-@pytest.mark.parametrize("refusal", [problem(503, "upgrade_pending"), OLD_NODE], ids=["pending", "old"])
-def test_before_the_finish_a_call_waits_and_holds_up_only_its_tag(scripted, shop, queue, refusal):
-    scripted(lambda request: refusal if "once=" in request.path else STORED)
+def test_before_the_finish_a_call_waits_and_holds_up_only_its_tag(scripted, shop, queue):
+    scripted(lambda request: problem(503, "upgrade_pending") if "once=" in request.path else STORED)
     with outage(), shop.transaction() as session:
         cancel_on_commit(session, "t", queue=queue.name)
     shop.leave(queue.job(1, tags=["t"]), queue.job(2, tags=["u"]))

@@ -29,10 +29,8 @@ def settle(*endings: dict[str, Any]) -> None:
     asyncio.run(run())
 
 
-@pytest.mark.parametrize(
-    "refusal", [problem(503, "no_quorum"), reply(200, {"results": [NO_QUORUM] * 2})], ids=["whole", "each"])
-def test_a_worker_leaves_a_node_that_is_cut_off(scripted, refusal: bytes) -> None:
-    cut_off, sound = scripted(refusal, take_all)
+def test_a_worker_leaves_a_node_that_is_cut_off(scripted) -> None:
+    cut_off, sound = scripted(problem(503, "no_quorum"), take_all)
     assert asyncio.run(Settler(30).renew([("1", "t"), ("2", "t")])) == set()
     settle({"outcome": "complete"})
     assert (len(cut_off.requests), len(sound.requests)) == (1, 2)
@@ -43,16 +41,6 @@ def test_only_the_settlement_that_had_no_quorum_is_sent_again(scripted) -> None:
     first, second = scripted(lambda _: reply(200, {"results": answers.pop(0)}), take_all)
     settle({"outcome": "complete"}, {"outcome": "release"})
     assert (first.requests[1].json()["settlements"][0]["outcome"], second.requests) == ("release", [])
-
-
-def test_a_node_that_knows_no_reason_gets_the_whole_batch_again_without_it(scripted) -> None:
-    fault = {"pointer": "/settlements/1/reason", "detail": 'unknown field "reason"'}
-    refusal = reply(422, {"code": "invalid_body", "errors": [fault]})
-    node = scripted(lambda request: refusal if b"reason" in request.body else take_all(request))
-    settle({"outcome": "complete"}, {"outcome": "release", "retryIn": "5s", "reason": "the breaker mail is open"})
-    assert [request.json()["settlements"] for request in node.requests[1:]] == [[
-        {"id": "1", "token": "t", "outcome": "complete"},
-        {"id": "1", "token": "t", "outcome": "release", "retryIn": "5s"}]]
 
 
 def test_a_result_that_a_node_refuses_becomes_a_mark(scripted) -> None:

@@ -152,9 +152,8 @@ def test_a_call_waits_for_the_finish_and_stays_until_its_families_are_cancelled(
         await {CANCEL}
         await commit('newer', {{ tags: ['t'] }})
         const waiting = []
-        const unknown = {{ code: 'invalid_parameter', errors: [{{ parameter: 'once', detail: 'is not known' }}] }}
         for (const answers of [
-          [[503, {{ code: 'upgrade_pending' }}]], [[422, unknown]],
+          [[503, {{ code: 'upgrade_pending' }}]],
           [[200, {{ jobs: 1, next: 'c' }}], [200, {{ jobs: 1, next: null, parents: ['a'] }}], [503, {{}}]],
         ]) {{
           await commit('free', {{ tags: ['u'] }})
@@ -163,7 +162,7 @@ def test_a_call_waits_for_the_finish_and_stays_until_its_families_are_cancelled(
           waiting.push([(await drain()).waiting, answers.length])
         }}
         kept.answer = undefined
-        return [waiting, await drain()]""") == [[[2, 0]] * 3, {"sent": 2} | NOTHING_LEFT]
+        return [waiting, await drain()]""") == [[[2, 0]] * 2, {"sent": 2} | NOTHING_LEFT]
 
 
 def test_an_invalidation_that_fails_holds_up_no_job_and_one_without_the_role_is_parked(start_app, start_node, tmp_path):

@@ -30,7 +30,6 @@ RESTART_SECONDS = 2
 """How long a node takes to start again, and so how long a request about jobs is repeated."""
 REPEAT_PAUSE_MIN = 0.1
 REPEAT_PAUSE_MAX = 2
-SETTLE_PATH = "/v1/jobs/settle"
 
 _NOT_SERVING = re.compile(rb'^(draining|joining|refused)|"code":"draining"')
 _jitter = random.SystemRandom()
@@ -197,7 +196,7 @@ async def _ask_in_order(io: IO, nodes: list[Node], request: Request) -> Answer:
         answer = await node.ask(io, request)
         if answer is None:
             continue
-        if not _lacks_quorum(request, answer):
+        if not _lacks_quorum(answer):
             return answer
         no_quorum = answer
         node.doubted_until = time.monotonic() + DOUBT_SECONDS
@@ -207,11 +206,7 @@ async def _ask_in_order(io: IO, nodes: list[Node], request: Request) -> Answer:
     raise Unavailable(f"No Tribe node answers ({'; '.join(node.failure for node in nodes)})")
 
 
-def _lacks_quorum(request: Request, answer: Answer) -> bool:
-    """Nodes of 0.11.0 answer a batch of settlements with 200, even if none of them had a quorum."""
-    if answer.status == 200 and request.path == SETTLE_PATH and b"no_quorum" in answer.body:
-        results = json_object_of(answer).get("results", [])
-        return all(each.get("problem", {}).get("code") == "no_quorum" for each in results)
+def _lacks_quorum(answer: Answer) -> bool:
     return answer.status == 503 and problem_of(answer).code == "no_quorum"
 
 

@@ -132,7 +132,6 @@ async def _cancel_job(io: IO, id: str, *, children: bool = True, force: bool = F
     The next job of its sequence, schedule or debounce key waits until the cancelled handler has stopped. `force` lets
     that job start at once, also if this one is already cancelled.
     """
-    # Nodes of 0.11.0 refuse `force`, even if it is false.
     parameters = ([] if children else ["children=false"]) + (["force=true"] if force else [])
     query = f"?{'&'.join(parameters)}" if parameters else ""
     if children and await _has_children(io, id):

@@ -781,34 +781,34 @@ report:{retryIn:"1m"},error:o}}const{name:i,...c}=n.describe(o);const u=t.waitsF
 if(u)return releaseFor(u,v()?0:Math.random());const l={error:{class:i,...c},...isDiscard(o)&&{retry:false}};const d={
 word:"fail",report:l,error:o,attempt:n.attempt};if(isExpected(d,e))return d;if(t.onError)callOnError(o,e,t
 );else logFailure(e,d,{name:i,...c});return d}}async function perform(e,t){const n=await attempt(e,t,new AbortController
-);return{...n,isNoted:await tell(e,n,t)}}function plainerReport({reason:e,result:t,...n},s){if(
-t!==undefined&&!isDropped(t))return{result:dropResultFor(s,S)};return e===undefined&&t===undefined?undefined:n}
-async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const a={id:t.id,token:t.token,
-outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),Infinity,{isLasting:giveUpRule(n)});return true
-}catch(e){const o=[400,413,422].includes(Object(e).status)&&plainerReport(r,e);if(o)return tell(t,{word:s,report:o},n);
-if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
-`job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
-queue:r="default",concurrency:a=1,max:o=Infinity}=n;const i=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
-const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:u}=c;const l={done:0,failed:0};
-const d=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
-c).then(({word:e,error:t,isNoted:n})=>{d.delete(r);if(e==="release"||e==="wait")w??=t;else l[
-n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
-p-clock());if(s?.aborted)break;const g=d.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock(
-)))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
-a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e
-){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
-`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
-const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}await Promise.all(d);if(w&&!s
-)throw w;return l}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
-true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
-!a||!await isSigned(e.headers,s,a))return new Response("Wrong signature",{status:401});const o=JSON.parse(s);if(
-o.type==="tribe.test")return new Response("{}");const i=findHandler(listHandlers("receive",t),o);if(!i
-)return new Response(`No handler for '${o.type}' in the queue '${o.queue}'`,{status:501});const c={...planOf(i.run,{
-...n,...i.options}),lease:pushLease,heartbeat:undefined};const u=new AbortController;const l=()=>u.abort(e.signal.reason
-);if(e.signal?.aborted)l();e.signal?.addEventListener("abort",l);const d=await attempt(o,c,u);const{word:f,report:h,
-error:p}=d;e.signal?.removeEventListener("abort",l);if(isSignal(p))throw p;if(f==="wait"||f==="release"){if(await tell(o
-,d,c))return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
+);return{...n,isNoted:await tell(e,n,t)}}function plainerReport({result:e,...t},n){if(e===undefined)return undefined;
+return isDropped(e)?t:{result:dropResultFor(n,S)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait"
+)return true;const a={id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),
+Infinity,{isLasting:giveUpRule(n)});return true}catch(e){const o=[400,413,422].includes(Object(e).status
+)&&plainerReport(r,e);if(o)return tell(t,{word:s,report:o},n);if(!isLeaseOver(e)){
+const i=`its ending was not noted: ${describe(e).message}`;S(`job ${t.id} (${t.type}) may run again: ${i}`,
+`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:o=Infinity
+}=n;const i=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
+)=>s?.aborted||clock()>=i};const{lease:u}=c;const l={done:0,failed:0};const d=new Set;const f=holdWatch(r,t,T,S);let[h,p
+,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{d.delete(r)
+if(e==="release"||e==="wait")w??=t;else l[n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t
+)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<o&&Math.max(
+clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(p-clock());if(s?.aborted)break;const g=d.size>0;const b=s&&!y;
+const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(
+r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,
+signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(
+!s||s.aborted)break;if(!isPassing(e))S(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}
+e.forEach(start);y=e.length>0;const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}
+await Promise.all(d);if(w&&!s)throw w;return l}async function answerPush(e,t,n){const s=await e.text();
+const r=n.key??variable("TRIBE_SIGNING_KEY",true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S(
+"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!a||!await isSigned(e.headers,s,a))return new Response(
+"Wrong signature",{status:401});const o=JSON.parse(s);if(o.type==="tribe.test")return new Response("{}");
+const i=findHandler(listHandlers("receive",t),o);if(!i)return new Response(
+`No handler for '${o.type}' in the queue '${o.queue}'`,{status:501});const c={...planOf(i.run,{...n,...i.options}),
+lease:pushLease,heartbeat:undefined};const u=new AbortController;const l=()=>u.abort(e.signal.reason);if(
+e.signal?.aborted)l();e.signal?.addEventListener("abort",l);const d=await attempt(o,c,u);const{word:f,report:h,error:p
+}=d;e.signal?.removeEventListener("abort",l);if(isSignal(p))throw p;if(f==="wait"||f==="release"){if(await tell(o,d,c)
+)return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
 status:500})}if(isRetry(p)&&o.token&&await tell(o,d,c))return new Response("{}",{status:202});const{result:m,retry:y
 }=Object(h);const w=retryAfterOf(p);return new Response(JSON.stringify(f==="complete"?m:h),{
 status:f==="complete"?200:y===false?410:500,headers:w?{"Retry-After":`${Math.ceil(w/1e3)}`}:{}})}const t=(e,t,n
@@ -1465,39 +1465,39 @@ const s=e.isFirst||this.knowsAllLeft&&this.seen.has(t.seq);return!s||n.holdUp(t)
 rememberedMax-this.seen.size);for(const{seq:r}of s)this.seen.add(r);this.knowsAllLeft&&=this.left.size<rememberedMax;if(
 this.knowsAllLeft)for(const a of t)this.left.add(a);return e.isFirst?undefined:s.find(e=>e.isSendable)?.seq}}
 const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422];const passedOverMax=300;
-const lacksOnce=e=>awaitsUpgrade(e)||e.code==="invalid_parameter"&&/\bonce\b/.test(e.message);function batchBodyOf(e){
-const t=e.some(e=>e.trace)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";return`{"jobs":[${e.map(e=>e.body
-)}],"keys":${JSON.stringify(e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;connection;table;onSent;
-controller=new AbortController;heldQueues=new Set;heldCalls=new Set;order=new OutboxOrder;leftToOthers=new Set;
-passedOver=0;isCutOff=false;needsPass=false;lastSeq;constructor(e,t,n){this.connection=e;this.table=t;this.onSent=n}
-isWanted(){if(this.isCutOff||this.controller.signal.aborted)return false;for(const e of this.callers)if(e.wantsMore()
-)return true;return false}maybeAbort(){if(!this.isWanted())this.controller.abort()}async run(){do{this.needsPass=false;
-this.order.beginPass();for(let e="0";e&&this.isWanted();){e=await this.handlePage(e)}}while(
-this.needsPass&&!this.hasSeenEnough())}hasSeenEnough(){return this.passedOver>=passedOverMax&&[...this.callers].every(
-e=>e.followsCommit)}async handlePage(e){const t=await this.table.readPage(e);const n={stored:[],dropped:[],refused:[]};
-const s=await this.sendPage(t,n);const r=await this.recordOutcome(n);this.passedOver+=s.length;
-const a=this.order.endPage(t,s);if(a&&(!this.lastSeq||compareSeqs(a,this.lastSeq)<=0))this.needsPass=true;
-return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)}chooseNextPage(e,t,n){if(e.isLast){this.lastSeq??=t;
-return undefined}if(!this.hasSeenEnough()){const s=e.hasCalls&&e.isFirst&&2*n>e.rows.length;this.needsPass||=s;
-return s?undefined:t}if(!e.tailSeq||compareSeqs(e.tailSeq,t)<=0||n)return t;this.order.noteSkippedRows();
-return e.tailSeq}async sendPage(e,t){let n=e.rows.map(rowToSendOf);const s=new Set;do{const r=this.order.pickRows(e,n
-).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length)break;const a=chooseRound(r,n);for(const i of a)s.add(i);
-await this.sendRound(a,t);const o=new Set([...t.stored,...t.dropped]);n=n.filter(e=>!o.has(e))}while(this.isWanted());
-return n}isHeld({seq:e,call:t,queue:n}){return this.leftToOthers.has(e)||this.heldCalls.has(t
-)||t!=="invalidate"&&this.heldQueues.has(n)}async sendRound(e,t){const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call
-).sort((e,t)=>Number(e.call==="invalidate")-Number(t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t
-)?s:[...n,...s];for(const a of r){if(a!==(n[0]??s[0])&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call
-)await this.sendCall(a,t);else this.judgeRow(a,await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(
-t.members,t.key,this.askForCall)){this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,
-`outbox ${t.call}`)}if(t.call==="invalidate"){const e=typeof t.members.key==="string"?t.members.key:undefined;for(
+function batchBodyOf(e){const t=e.some(e=>e.trace)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";
+return`{"jobs":[${e.map(e=>e.body)}],"keys":${JSON.stringify(e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;
+connection;table;onSent;controller=new AbortController;heldQueues=new Set;heldCalls=new Set;order=new OutboxOrder;
+leftToOthers=new Set;passedOver=0;isCutOff=false;needsPass=false;lastSeq;constructor(e,t,n){this.connection=e;
+this.table=t;this.onSent=n}isWanted(){if(this.isCutOff||this.controller.signal.aborted)return false;for(
+const e of this.callers)if(e.wantsMore())return true;return false}maybeAbort(){if(!this.isWanted()
+)this.controller.abort()}async run(){do{this.needsPass=false;this.order.beginPass();for(let e="0";e&&this.isWanted();){
+e=await this.handlePage(e)}}while(this.needsPass&&!this.hasSeenEnough())}hasSeenEnough(){
+return this.passedOver>=passedOverMax&&[...this.callers].every(e=>e.followsCommit)}async handlePage(e){
+const t=await this.table.readPage(e);const n={stored:[],dropped:[],refused:[]};const s=await this.sendPage(t,n);
+const r=await this.recordOutcome(n);this.passedOver+=s.length;const a=this.order.endPage(t,s);if(a&&(
+!this.lastSeq||compareSeqs(a,this.lastSeq)<=0))this.needsPass=true;return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)
+}chooseNextPage(e,t,n){if(e.isLast){this.lastSeq??=t;return undefined}if(!this.hasSeenEnough()){
+const s=e.hasCalls&&e.isFirst&&2*n>e.rows.length;this.needsPass||=s;return s?undefined:t}if(!e.tailSeq||compareSeqs(
+e.tailSeq,t)<=0||n)return t;this.order.noteSkippedRows();return e.tailSeq}async sendPage(e,t){let n=e.rows.map(
+rowToSendOf);const s=new Set;do{const r=this.order.pickRows(e,n).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length
+)break;const a=chooseRound(r,n);for(const i of a)s.add(i);await this.sendRound(a,t);const o=new Set([...t.stored,
+...t.dropped]);n=n.filter(e=>!o.has(e))}while(this.isWanted());return n}isHeld({seq:e,call:t,queue:n}){
+return this.leftToOthers.has(e)||this.heldCalls.has(t)||t!=="invalidate"&&this.heldQueues.has(n)}async sendRound(e,t){
+const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call).sort((e,t)=>Number(e.call==="invalidate")-Number(
+t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t)?s:[...n,...s];for(const a of r){if(a!==(n[0]??s[0]
+)&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call)await this.sendCall(a,t);else this.judgeRow(a,
+await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(t.members,t.key,this.askForCall)){
+this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,`outbox ${t.call}`)}if(
+t.call==="invalidate"){const e=typeof t.members.key==="string"?t.members.key:undefined;for(
 const s of this.connection.invalidationListeners)s(e)}n.stored.push(t)}catch(e){if(!(e instanceof TribeError))throw e;
 this.judgeFailedCall(t,e,n)}}askForCall=async(e,t,n,s=0)=>{const r={...n&&{body:n},patience:pagePatience,wait:s,
 insist:true,signal:this.controller.signal};const a=await this.connection.ask(e,t,r);const o=membersOf(a.text);if(
 a.status>=300||a.status!==204&&!Object.keys(o).length)throw problemOf(a);return o};judgeFailedCall(e,t,n){
 const s=e.call==="invalidate";if(s&&t.status===403){
 const r="an invalidation needs a token with the role 'write' for its key";n.refused.push({row:e,
-reason:`${t.message} (${r})`})}else if(lacksOnce(t)||s&&!parkingStatuses.includes(t.status)){this.heldCalls.add(e.call);
-this.noteWaiting(t)}else{this.judgeRow(e,t,n)}}async sendBatch(e,n){const t=await this.post("/v1/jobs/batch",
+reason:`${t.message} (${r})`})}else if(awaitsUpgrade(t)||s&&!parkingStatuses.includes(t.status)){this.heldCalls.add(
+e.call);this.noteWaiting(t)}else{this.judgeRow(e,t,n)}}async sendBatch(e,n){const t=await this.post("/v1/jobs/batch",
 batchBodyOf(e),{});const{results:s}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(Array.isArray(s
 )&&s.length===e.length){const a=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({status:t,
 text:JSON.stringify(n)}));if(a.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,a[t],n));return true}

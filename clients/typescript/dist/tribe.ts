@@ -3721,7 +3721,7 @@ const stateTimeIn = (job: any): string | undefined => job.runAt ?? job.readyAt ?
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
-/** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
+/** Leaves out what is undefined, so that the node's default applies. */
 function queryOf(flags: Record<string, boolean | undefined>): string {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined)
   return given.length ? `?${given.map(([name, value]) => `${name}=${Boolean(value)}`).join('&')}` : ''
@@ -4565,7 +4565,7 @@ interface RunSettings extends RunLimits {
   id: string
   attempt: number
   maxAttempts: number
-  /** Nodes that cannot keep steps push jobs without one. */
+  /** A push that a unit test makes up may have none. */
   token: string | undefined
   /** Makes the rule by which one request is given up. */
   newGiveUpRule(): (error: unknown) => boolean
@@ -5372,10 +5372,10 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** The report to send in place of one that a node has refused. Older nodes take no `reason`. */
-  function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
-    if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
-    return reason === undefined && result === undefined ? undefined : rest
+  /** The report to send in place of one whose result a node has refused. */
+  function plainerReport({ result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
+    if (result === undefined) return undefined
+    return isDropped(result) ? rest : { result: dropResultFor(error, warn) }
   }
 
   /** Whether a node knows the ending. */
@@ -8763,10 +8763,6 @@ interface PageOutcome {
   refused: { row: RowToSend; reason: string }[]
 }
 
-/** The cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter. */
-const lacksOnce = (error: TribeError): boolean =>
-  awaitsUpgrade(error) || error.code === 'invalid_parameter' && /\bonce\b/.test(error.message)
-
 /** The bodies go in as they are, so that a key meets the same bytes here as in a single request. */
 function batchBodyOf(rows: RowToSend[]): string {
   const traces = rows.some(row => row.trace) ? `,"traces":${JSON.stringify(rows.map(row => row.trace ?? ''))}` : ''
@@ -8919,7 +8915,7 @@ class OutboxSweep {
     if (isInvalidation && error.status === 403) {
       const advice = "an invalidation needs a token with the role 'write' for its key"
       outcome.refused.push({ row, reason: `${error.message} (${advice})` })
-    } else if (lacksOnce(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
+    } else if (awaitsUpgrade(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
       this.heldCalls.add(row.call)
       this.noteWaiting(error)
     } else {

@@ -87,24 +87,6 @@ test('endings get past a node that answers their batch with no_quorum', async ()
   assert.deepEqual(reportsTo(other), [['0', '1']])
 })
 
-test('a node that takes no reason still gets each release, and the endings beside it', async () => {
-  const node = queueOf(3, request => /"reason"/.test(request.text) ? { status: 422 } : settling()(request))
-  const refusal = Object.assign(new Error('open'), { code: 'breaker_open', breaker: 'bank' })
-  const counts = await work(connect(node), 3, async id => { if (id) throw refusal }, { waitsForBreakers: true })
-  const taken = node.requests.slice(1).filter(({ text }) => !/"reason"/.test(text))
-    .flatMap(({ path, body }) => body.settlements?.map(each => `/v1/jobs/${each.id}/${each.outcome}`) ?? path)
-  assert.deepEqual(counts, { done: 1, failed: 0 })
-  assert.deepEqual(taken.sort(), ['/v1/jobs/0/complete', '/v1/jobs/1/release', '/v1/jobs/2/release'])
-})
-
-test('endings get past a node that is cut off, although it answers a batch with 200', async () => {
-  const cutOff = queueOf(2, request =>
-    request.body.settlements ? settling(() => noQuorum)(request) : { status: 503, body: noQuorum.problem })
-  const other = queueOf(0)
-  assert.deepEqual(await work(connect(cutOff, other), 2, () => {}), { done: 2, failed: 0 })
-  assert.deepEqual(reportsTo(other), ['0/complete', '1/complete'])
-})
-
 test("one worker's report does not hold up that of another", async () => {
   const stuck = gate()
   const node = stubNode(({ path, body }) => {

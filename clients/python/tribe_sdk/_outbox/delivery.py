@@ -2,7 +2,6 @@
 import dataclasses
 import functools
 import json
-import re
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
@@ -143,7 +142,7 @@ class Delivery:
         elif row.is_invalidation and error.status == 403:
             advice = "an invalidation needs a token with the role 'write' for its key"
             verdicts.refused.append((row, TribeError(f"{error} ({advice})", error.status, error.code)))
-        elif _lacks_once(error) or (row.is_invalidation and error.status not in _PARKING_STATUSES):
+        elif awaits_upgrade(error) or (row.is_invalidation and error.status not in _PARKING_STATUSES):
             self.problem = error
             self._waiting_calls.add(row.call)
         else:
@@ -221,11 +220,6 @@ class Delivery:
             self.problem = error
             if not awaits_upgrade(error):  # That concerns only the job's options.
                 self._waiting_queues.add(row.queue)
-
-
-def _lacks_once(error: TribeError) -> bool:
-    """Whether the cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter."""
-    return awaits_upgrade(error) or (error.code == "invalid_parameter" and bool(re.search(r"\bonce\b", str(error))))
 
 
 def _split_into_batches(rows: list[Row]) -> Iterator[list[Row]]:

@@ -5,7 +5,7 @@ import dataclasses
 import time
 from typing import Any
 
-from .._connection import JOB_PATIENCE, SETTLE_PATH, insist
+from .._connection import JOB_PATIENCE, insist
 from .._errors import TribeError, Unavailable
 from .._io import ASYNC
 from .._log import log, warn_once
@@ -92,7 +92,7 @@ class Settler:
         """Returns a status for each."""
         try:
             answer = await insist(
-                ASYNC, "POST", SETTLE_PATH, {"settlements": batch}, seconds=0, patience=self._patience)
+                ASYNC, "POST", "/v1/jobs/settle", {"settlements": batch}, seconds=0, patience=self._patience)
             return [result["status"] for result in answer["results"]]
         except Unavailable:
             return [503] * len(batch)
@@ -102,9 +102,6 @@ class Settler:
         if refusal.status not in (400, 413, 422):
             warn_once(f"a node refuses the worker's reports: {refusal}", "refused reports")
             return [503] * len(batch)
-        # Nodes of 0.11.0 refuse a release with a reason.
-        if "/reason " in str(refusal) and any("reason" in each for each in batch):
-            return await self._send([{name: each[name] for name in each if name != "reason"} for each in batch])
         # One invalid settlement, such as a result that is nested too deeply, gets the whole batch refused.
         if len(batch) > 1:
             return [status for each in batch for status in await self._send([each])]

@@ -161,7 +161,7 @@ const stateTimeIn = (job: any): string | undefined => job.runAt ?? job.readyAt ?
 
 const isDue = ({ state }: JobDetails): boolean => state === 'ready' || state === 'held'
 
-/** Leaves out what is undefined, because older nodes refuse a parameter that they do not know. */
+/** Leaves out what is undefined, so that the node's default applies. */
 function queryOf(flags: Record<string, boolean | undefined>): string {
   const given = Object.entries(flags).filter(([, value]) => value !== undefined)
   return given.length ? `?${given.map(([name, value]) => `${name}=${Boolean(value)}`).join('&')}` : ''

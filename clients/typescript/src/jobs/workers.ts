@@ -252,10 +252,10 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return { ...ending, isNoted: await tell(job, ending, plan) }
   }
 
-  /** The report to send in place of one that a node has refused. Older nodes take no `reason`. */
-  function plainerReport({ reason, result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
-    if (result !== undefined && !isDropped(result)) return { result: dropResultFor(error, warn) }
-    return reason === undefined && result === undefined ? undefined : rest
+  /** The report to send in place of one whose result a node has refused. */
+  function plainerReport({ result, ...rest }: Record<string, unknown>, error: unknown): Ending['report'] {
+    if (result === undefined) return undefined
+    return isDropped(result) ? rest : { result: dropResultFor(error, warn) }
   }
 
   /** Whether a node knows the ending. */

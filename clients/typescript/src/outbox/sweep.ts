@@ -36,10 +36,6 @@ interface PageOutcome {
   refused: { row: RowToSend; reason: string }[]
 }
 
-/** The cluster cannot tell a call's repeat yet. A node of the previous release refuses the parameter. */
-const lacksOnce = (error: TribeError): boolean =>
-  awaitsUpgrade(error) || error.code === 'invalid_parameter' && /\bonce\b/.test(error.message)
-
 /** The bodies go in as they are, so that a key meets the same bytes here as in a single request. */
 function batchBodyOf(rows: RowToSend[]): string {
   const traces = rows.some(row => row.trace) ? `,"traces":${JSON.stringify(rows.map(row => row.trace ?? ''))}` : ''
@@ -192,7 +188,7 @@ export class OutboxSweep {
     if (isInvalidation && error.status === 403) {
       const advice = "an invalidation needs a token with the role 'write' for its key"
       outcome.refused.push({ row, reason: `${error.message} (${advice})` })
-    } else if (lacksOnce(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
+    } else if (awaitsUpgrade(error) || isInvalidation && !parkingStatuses.includes(error.status)) {
       this.heldCalls.add(row.call)
       this.noteWaiting(error)
     } else {

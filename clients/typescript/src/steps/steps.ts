@@ -43,7 +43,7 @@ interface RunSettings extends RunLimits {
   id: string
   attempt: number
   maxAttempts: number
-  /** Nodes that cannot keep steps push jobs without one. */
+  /** A push that a unit test makes up may have none. */
   token: string | undefined
   /** Makes the rule by which one request is given up. */
   newGiveUpRule(): (error: unknown) => boolean
