@@ -18,7 +18,7 @@ PREVIOUS = os.environ.get("TRIBE_PREVIOUS")
 
 
 def make_upgraded(node):
-    """Before its first start. The node then takes its folder for one that the previous release has used."""
+    """Before its first start. The node then takes its folder for one from before databases 1 to 7 became durable."""
     data(node).mkdir(mode=0o700)
     (data(node) / "seven").write_text("1 0 0\n")
 
@@ -27,10 +27,9 @@ def make_upgraded(node):
 def upgraded(count: int = 3, **settings):
     with planned(count, **settings) as cluster:
         for node in cluster.nodes:
+            make_upgraded(node)
             if PREVIOUS:
                 node.program = Path(PREVIOUS)
-            else:
-                make_upgraded(node)
         cluster.start()
         for node in cluster.nodes if PREVIOUS else []:
             assert node.stop() == 0

@@ -5,9 +5,9 @@ from contextlib import closing
 from dataclasses import dataclass
 
 from chaos.list_ledger import Outcome
-from resp_client import cache_database
+from resp_client import CACHE
 
-from operators.fleet import DATABASES, PORTS, Fleet, Node
+from operators.fleet import DATABASES, Fleet, Node
 from operators.job_client import QUEUES, connect
 from operators.key_clients import Journal, Session
 from operators.steps import KINDS, REDUNDANT_MIN, Shape, Step
@@ -23,7 +23,7 @@ class Primary:
 def unserved(fleet: Fleet, journal: Journal) -> Iterator[str]:
     """Call it as soon as status has passed. Every node must then serve everything at the first attempt."""
     for node in fleet.nodes:
-        for database in (*DATABASES, cache_database(PORTS["resp"], node.address)):
+        for database in (*DATABASES, CACHE):
             with closing(Session(database, journal)) as session:
                 outcome, replies = session.send(node, [("SET", "probe", node.id)])
             if outcome is not Outcome.DONE:

@@ -1,7 +1,6 @@
 """Three nodes go from the previous release to this one and back under load, and the previous one restores a backup.
 
-`upgrade_finish` and `upgrade_databases` then try `tribe upgrade finish`, and `upgrade_old_data` a cluster that has
-skipped the last one.
+`upgrade_finish` then tries `tribe upgrade finish`, and `upgrade_databases` a cluster that has skipped the last one.
 """
 import argparse
 import copy
@@ -20,7 +19,7 @@ from chaos.results import FINDINGS_TOLD_MAX
 from chaos.stage import say
 from production_cluster import ProductionMember, production_cluster
 from servers import TRIBE
-from upgrade_databases import databases_move
+from upgrade_databases import databases_move, skipped_finish_is_made_up
 from upgrade_finish import FINISH_TRIALS
 from upgrade_load import (
     CHILDREN,
@@ -31,7 +30,6 @@ from upgrade_load import (
     Load,
     Session,
 )
-from upgrade_old_data import old_data_is_sent_back
 from waiting import wait_until
 
 LOOPS = 2
@@ -78,7 +76,7 @@ def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
         nodes[0].wait_until_whole()
         faults += [f"after the restore: {fault}" for fault in check_cluster(nodes, backed_up, revoked)]
 
-    for trial in (*FINISH_TRIALS, databases_move, old_data_is_sent_back):
+    for trial in (*FINISH_TRIALS, databases_move, skipped_finish_is_made_up):
         say(trial.__name__.replace("_", " "))
         faults += [f"{trial.__name__}: {fault}" for fault in run_trial(trial, previous, evidence / trial.__name__)]
 

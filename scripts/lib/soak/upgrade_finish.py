@@ -1,4 +1,4 @@
-"""The trials around gate 15, which opens with `tribe upgrade finish` and locks the previous release out
+"""The trials around gate 16, which opens with `tribe upgrade finish` and locks the previous release out
 (job rule: upgrade gates).
 
 Each takes that release and a folder for the nodes' logs, and yields faults.
@@ -24,7 +24,7 @@ from waiting import wait_until
 SETTINGS: dict[str, object] = {"jobPartitions": 4, "loops": 2}
 QUEUES = [f"q{number}" for number in range(8)]
 PATIENCE_SECONDS = 120
-# It is a cache under the previous release. The finish moves its keys to disk.
+# The finish moves its keys to disk in a cluster that has skipped the last finish, and leaves them alone in others.
 MOVING = 1
 OLD_KEYS = [f"old:{number}" for number in range(10_000)]
 

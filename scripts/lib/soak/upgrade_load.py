@@ -13,6 +13,7 @@ from typing import Any, Self
 
 from http_client import BrokenAnswer, Connection, Response
 from production_cluster import ProductionMember
+from resp_client import CACHE
 from waiting import wait_until
 
 CLIENTS = 6
@@ -20,8 +21,8 @@ PAUSE_SECONDS = 0.005
 PATIENCE_SECONDS = 120
 QUEUES = 20
 DURABLE = 8
-# Until the finish, database 1 is a cache, which loses nothing either while one node restarts at a time.
-DATABASES = (0, 1, DURABLE)
+# A cache loses nothing either while one node restarts at a time.
+DATABASES = (0, 1, DURABLE, CACHE)
 # No lease runs out during a test.
 LEASE = "1h"
 FAMILY_QUEUE = "family"
