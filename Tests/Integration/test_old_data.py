@@ -138,8 +138,9 @@ def test_a_node_with_a_new_directory_takes_part(file, expected, prepared):
 
 
 @pytest.mark.parametrize("short, remedy", [
-    ({"cache": {"memory": "32MiB"}}, "Raise cache.memory, or go back to 0.11.0"),
-    ({"jobs": SETTINGS["jobs"] | {"diskReserve": "1TiB"}}, "Free disk space, or go back to 0.11.0")])
+    ({"cache": {"memory": "32MiB"}}, "Raise cache.memory, or go back to the release that wrote them"),
+    ({"jobs": SETTINGS["jobs"] | {"diskReserve": "1TiB"}},
+     "Free disk space, or go back to the release that wrote them")])
 def test_keys_that_do_not_fit_keep_the_gate_shut(file, expected, prepared, short, remedy):
     with prepared(3, SETTINGS | short, file) as cluster:
         before = snapshots(cluster)

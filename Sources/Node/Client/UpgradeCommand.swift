@@ -19,8 +19,9 @@ package struct UpgradeCommand: ParsableCommand {
                 Run it once, at any node, when all nodes have run well on this release. It is refused while a node is \
                 absent or older, and names those. A new cluster does not need it. The token needs the role admin.
 
-                The keys of Redis databases 1 to 7 move to disk, and their clients wait meanwhile. If you use one as a \
-                cache, first add 15 to the number in its URL, and then name it with --cache.
+                It moves no keys, unless the last upgrade was never finished. Then those of Redis databases 1 to 7 \
+                move to disk, and their clients wait meanwhile. If you use one as a cache, first add 15 to the number \
+                in its URL, and then name it with --cache.
 
                 EXAMPLES
                   tribe upgrade finish

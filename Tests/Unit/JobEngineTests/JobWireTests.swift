@@ -17,9 +17,14 @@ struct JobWireTests {
         #expect(try JobQuery(reading: query.bytes.span) == query)
     }
 
-    @Test func onlyWhatThePreviousReleaseCannotReadWaitsForTheFinish() {
-        let waiting = JobSamples.entries.filter(\.1.command.needsFinish).map(\.0)
-        #expect(waiting == JobSamples.finishedCommands.map(\.0))
+    @Test func onlyCommandsOfTables12WaitForTheirGate() {
+        let waiting = JobSamples.entries.filter(\.1.command.needsTables12).map(\.0)
+        let needingNoTables = ["entry-release-reason", "entry-many-plans"]
+        #expect(waiting == JobSamples.finishedCommands.map(\.0).filter { !needingNoTables.contains($0) })
+    }
+
+    @Test func noCommandThatThePreviousReleaseReadsWaitsForTheFinish() {
+        #expect(JobSamples.entries.filter(\.1.command.needsFinish).isEmpty)
     }
 
     @Test func everyPrefixIsRefused() {

@@ -120,8 +120,6 @@ extension ClusterCore {
 
     /// Names the nodes whose latest attempt at a link this node refused for their version.
     private mutating func reconcileRefusedVersions(at moment: Moment) {
-        // The condition's remedy is to upgrade the others, but this node has to go back, and says so itself.
-        guard !links.offersOnlyLatest else { return }
         let texts = links.peers.compactMap { peer -> String? in
             guard case .rejection(let rejection) = peer.obstacle, rejection.reason == .version, !rejection.isByPeer
             else { return nil }

@@ -10,8 +10,6 @@ package struct ClusterSnapshot: Sendable {
     package let placement: Placement
     /// The number of each member's control link, which changes after each break; see `ClusterCore.linkNumber`.
     package let links: [NodeID: UInt64]
-    /// The version of the peer protocol on each of `links`.
-    package let linkVersions: [NodeID: UInt16]
     /// The conditions that need attention, each with a message for the operator.
     package let conditions: [(ClusterCondition, String)]
     /// Members whose clocks disagree with most others.
@@ -25,7 +23,7 @@ package struct ClusterSnapshot: Sendable {
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
-        links: [NodeID: UInt64] = [:], linkVersions: [NodeID: UInt16] = [:], conditions: [(ClusterCondition, String)],
+        links: [NodeID: UInt64] = [:], conditions: [(ClusterCondition, String)],
         clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
         isJoined: Bool, isUnknownToMember: Bool = false
     ) {
@@ -35,7 +33,6 @@ package struct ClusterSnapshot: Sendable {
         self.departing = departing
         self.placement = placement
         self.links = links
-        self.linkVersions = linkVersions
         self.conditions = conditions
         self.clocksAstray = clocksAstray
         self.clockOrigins = clockOrigins
@@ -44,9 +41,6 @@ package struct ClusterSnapshot: Sendable {
     }
 
     package subscript(_ id: NodeID) -> Member? { members.first { $0.id == id } }
-
-    /// Whether the node is linked and speaks this release's version of the peer protocol.
-    package func speaksLatest(_ id: NodeID) -> Bool { linkVersions[id] == Hello.versionsSpoken.upperBound }
 
     /// This node is outside the cluster: peers refuse it because it is not in their roster, and none accepts it.
     package var isUnauthenticated: Bool { links.isEmpty && conditions.contains { $0.0 == .rosterWithoutNode } }
@@ -58,7 +52,7 @@ package struct ClusterSnapshot: Sendable {
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
-            linkVersions: linkVersions, conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
+            conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
             isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }
 }
@@ -76,10 +70,9 @@ extension ClusterCore {
 
     package var snapshot: ClusterSnapshot {
         let links = (members + departing).compactMap { member in linkNumber(of: member).map { (member.id, $0) } }
-        let versions = links.compactMap { id, _ in self.links.version(of: id).map { (id, $0) } }
         return ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement,
-            links: Dictionary(uniqueKeysWithValues: links), linkVersions: Dictionary(uniqueKeysWithValues: versions),
+            links: Dictionary(uniqueKeysWithValues: links),
             conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
             clockOrigins: clockOrigins, isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }

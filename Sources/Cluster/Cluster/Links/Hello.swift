@@ -29,11 +29,8 @@ package struct Hello: Hashable, Sendable {
         self.introduction = introduction
     }
 
-    /// The versions that this program offers. The lower bound is below `versionOldest`, because the previous release
-    /// takes any higher one to mean that its cluster has switched to durable databases, and adopts it as its own.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...15
-    /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 14
+    /// The versions that this program offers: those of the previous release and of this one.
+    package static let versionsSpoken: ClosedRange<UInt16> = 15...16
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

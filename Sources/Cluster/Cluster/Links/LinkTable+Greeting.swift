@@ -26,7 +26,7 @@ extension LinkTable {
             return reject(id, reason, detail, at: now, using: &random)
         }
         guard let peerIndex = peerIndex(of: hello.identity.id), let connection = connections[id] else { return }
-        guard let version = hello.version(with: versions) else { return }
+        guard let version = hello.version(with: Hello.versionsSpoken) else { return }
         let greeted = Session(peer: hello.identity, version: version)
         let kind = hello.kind
         let round = id.isDialled ? connection.round : hello.round
@@ -73,7 +73,9 @@ extension LinkTable {
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.versions.upperBound >= versionRequired else { return (.version, Self.outdatedText) }
-        guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
+        guard hello.version(with: Hello.versionsSpoken) != nil else {
+            return (.version, "it speaks versions \(hello.versions)")
+        }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
         guard let peerIndex = peerIndex(of: peer.id) else {
             let isBehind = hello.roster.generation > roster.generation

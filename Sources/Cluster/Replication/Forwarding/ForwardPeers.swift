@@ -5,13 +5,10 @@ package struct ForwardPeers: Equatable, Sendable {
     package struct Peer: Equatable, Sendable {
         package let id: NodeID
         package let isSuspect: Bool
-        /// It speaks this release's version of the peer protocol.
-        let isCurrent: Bool
 
-        package init(_ id: NodeID, isSuspect: Bool = false, isCurrent: Bool = true) {
+        package init(_ id: NodeID, isSuspect: Bool = false) {
             self.id = id
             self.isSuspect = isSuspect
-            self.isCurrent = isCurrent
         }
     }
 
@@ -27,12 +24,9 @@ package struct ForwardPeers: Equatable, Sendable {
 
     package init(_ snapshot: ClusterSnapshot) {
         let present = (snapshot.members + snapshot.departing).filter { $0.isPresent && snapshot.links[$0.id] != nil }
-        linked = present.map { Peer($0.id, isSuspect: $0.state == .suspect, isCurrent: snapshot.speaksLatest($0.id)) }
+        linked = present.map { Peer($0.id, isSuspect: $0.state == .suspect) }
         absent = snapshot.members.filter { !$0.isPresent }.map(\.id)
     }
-
-    /// Whether no linked node runs the previous release.
-    package var areCurrent: Bool { linked.allSatisfy(\.isCurrent) }
 
     subscript(id: NodeID) -> Peer? { linked.first { $0.id == id } }
 }

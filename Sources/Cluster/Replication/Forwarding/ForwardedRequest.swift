@@ -138,7 +138,6 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case tooLong = 7
     /// The primary cannot reach most of the cluster (cache rule: minorities). Nothing was done.
     case noMajority = 8
-    /// The newest entries may be on absent nodes (cache rule: hidden entries). Nothing was done. The previous release
-    /// gets `late`.
+    /// The newest entries may be on absent nodes (cache rule: hidden entries). Nothing was done.
     case copiesMissing = 9
 }

@@ -73,7 +73,6 @@ extension Forwarder {
     }
 
     func answer(_ number: ForwardNumber, _ result: ForwardResult, to peer: NodeID) {
-        let isUnknownThere = if case .refused(.copiesMissing) = result { peers[peer]?.isCurrent != true } else { false }
-        post(to: peer) { ForwardCodec.write(number, isUnknownThere ? .refused(.late) : result, to: &$0) }
+        post(to: peer) { ForwardCodec.write(number, result, to: &$0) }
     }
 }

@@ -56,11 +56,10 @@ extension Forwarder {
         let misplaced = slots.all { request in
             guard request.isOwn, partitions.contains(request.head.partition), case .sent(let peer) = request.state
             else { return false }
-            let route = route(request)
-            return switch route {
+            return switch route(request) {
             case .forward(let nodes) where nodes.contains(peer): false
             case .wait, .full: false
-            case .execute, .forward: !request.work.isHeavy && !stays(request, at: peer, despite: route)
+            case .execute, .forward: !request.work.isHeavy && !stays(request, at: peer)
             }
         }
         misplaced.forEach(park)
@@ -77,10 +76,9 @@ extension Forwarder {
     /// A change of a durable database stays with its old primary until that answers or hands it back
     /// (durable rule: long responses). A long answer takes the bulk link, so the handover overtakes it, and no cached
     /// reply could repeat it.
-    private func stays(_ request: Request, at id: NodeID, despite route: ReplicaRoute) -> Bool {
+    private func stays(_ request: Request, at id: NodeID) -> Bool {
         guard request.head.partition.isDurable, request.mayChange, let peer = peers[id] else { return false }
-        // The previous release lacks `isReturning`.
-        return !peer.isSuspect && (peer.isCurrent || route != .execute)
+        return !peer.isSuspect
     }
 
     /// Whether a peer's request for a durable database would be relayed to that same peer. It is handed back instead,

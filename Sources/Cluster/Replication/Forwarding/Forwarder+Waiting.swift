@@ -135,7 +135,7 @@ extension Forwarder {
         guard request.head.patience > .zero else { return false }
         return switch request.state {
         case .executing, .confirming: now < request.patienceEnd || replicas.isAlone
-        case .sent(let peer): request.isSentWithPatience && now < request.patienceEnd && peers[peer] != nil
+        case .sent(let peer): now < request.patienceEnd && peers[peer] != nil
         case .new, .parked, .finished: false
         }
     }

@@ -115,7 +115,7 @@ extension TokenService {
 
     private static let add: APIRoute.Handler = { service, exchange, body in
         guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
-        // The previous release could not read the token.
+        // Until gate 15 opens, tokens keep a format without these databases.
         guard entry.database?.isCache != true || service.node.live.sevenStage.isGateOpen else {
             return exchange.respond(
                 Problem(.upgradePending, "A token for database 16 or above works after `tribe upgrade finish`."))

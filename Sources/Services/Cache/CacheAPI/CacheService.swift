@@ -37,9 +37,7 @@ package actor CacheService: NodeService {
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 
-    package static let questions: [PeerQuestion] = [
-        .hotKeys, .clock, .invalidate, .durableDatabases, .move, .keyCount,
-    ]
+    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .move, .keyCount]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     package init(_ start: ServiceStart) throws {
@@ -116,11 +114,7 @@ package actor CacheService: NodeService {
             loop.run { [node = cluster.node] in completion(await HotKeyReport.answerPeer(node, prefix: payload)) }
         } else if question == .keyCount {
             loop.run { [node = cluster.node] in completion(await KeyCount.answerPeer(node, payload)) }
-        } else if question == .durableDatabases {
-            // Any earlier, the answer would make an unfinished cluster switch these databases under its clients.
-            completion(cluster.node.live.zeroStage == .moved ? [3] : [])
         } else if question == .move {
-            // The previous release knows only the first move, and names none.
             let keeper = keepers.first { $0.move.rawValue == payload.first ?? 0 }
             let staying = CacheSet(bits: payload.dropFirst().first ?? 0)
             loop.run { completion(await keeper?.makeReport(staying: staying).bytes ?? []) }

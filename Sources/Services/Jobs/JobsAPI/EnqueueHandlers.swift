@@ -23,7 +23,7 @@ enum EnqueueHandlers {
         let call = JobExchange(service, exchange)
         guard let repetition = call.readIdempotency(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
-        let blocks = !service.node.live.awaitsFinish
+        let blocks = !service.node.live.awaitsTables12
         guard var job = exchange.readJSON(body, limits: limits, { JobBody.read(&$0, blocksByDefault: blocks) }),
             call.admits([job.queue]), call.checkPayloadSizes([job.job.payload.count])
         else { return }
@@ -40,7 +40,7 @@ enum EnqueueHandlers {
     static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
-        let blocks = !service.node.live.awaitsFinish
+        let blocks = !service.node.live.awaitsTables12
         guard var batch = exchange.readJSON(body, limits: limits, { Batch.read(&$0, blockByDefault: blocks) }),
             let repetition = call.readIdempotency(of: body, hasKeys: batch.keys != nil),
             call.admits(batch.jobs.map(\.queue)), call.checkPayloadSizes(batch.jobs.map(\.job.payload.count))

@@ -26,7 +26,8 @@ extension JobService {
         }
 
         if held.awaitsRestore { diagnostics.append(Diagnostic(.restoreAwaited)) }
-        if held.isUpgradeFinished == false, held.zeroStage == .moved {
+        // A finish that still moves keys has a notice of its own.
+        if held.isUpgradeFinished == false, held.zeroStage == .moved, parts?.cluster.node.live.sevenStage != .closed {
             diagnostics.append(Diagnostic(.upgradeUnfinished))
         }
         let redoLogs = held.statuses.compactMap { $0.copy?.redoLogWarning }

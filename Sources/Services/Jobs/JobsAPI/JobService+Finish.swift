@@ -10,7 +10,7 @@ import Web
 private struct FinishRequest: Sendable {
     /// Otherwise it only checks that the upgrade could be finished.
     let isConfirmed: Bool
-    /// Nil from the previous release's command, which tells the operator that no keys move.
+    /// Nil if the caller may not know that keys move.
     let caches: CacheSet?
     let isForced: Bool
     let author: String
@@ -18,23 +18,37 @@ private struct FinishRequest: Sendable {
 
 private struct FinishAnswer: Sendable {
     let isFinished: Bool
-    /// Of the caches, unless the upgrade was finished before.
+    /// Of the caches, unless their move had begun before.
     var sizes: [DatabaseID: DurableSize] = [:]
 }
 
-// Opens `UpgradeGate.finish`, which begins the move of databases 1 to 7 (durable rule: second move). Runs on the first
-// loop.
+// Opens `UpgradeGate.finish`. A cluster that has skipped the finish of the previous release first moves databases 1 to
+// 7 (durable rule: second move). Runs on the first loop.
 extension JobService.Parts {
     /// How long a finish waits for the mover to fix a plan.
     private static let planTimeMax = Interval.seconds(30)
 
     fileprivate func finishUpgrade(_ request: FinishRequest) async throws -> FinishAnswer {
         let id = try requireManifestID()
-        guard let mover = cluster.moves[.oneToSeven], !cluster.registry.view.isOpen(.finish, manifestID: id) else {
+        guard !cluster.registry.view.hasKey(of: .finish, manifestID: id) else {
             if request.isConfirmed, let caches = request.caches { try await requireFixedPlan(with: caches) }
             return FinishAnswer(isFinished: true)
         }
         if let objectionToFinish { throw objectionToFinish }
+        if let mover = cluster.moves[.oneToSeven], !cluster.registry.view.hasBegun(.oneToSeven, manifestID: id) {
+            return try await finishUpgrade(request, movingBy: mover, manifestID: id)
+        }
+
+        guard request.isConfirmed else { return FinishAnswer(isFinished: false) }
+        // The caches were chosen a release ago, so the operator need not name them again.
+        if let caches = request.caches, caches != CacheSet() { try await requireFixedPlan(with: caches) }
+        try await recordFinish(moving: nil, manifestID: id, by: request.author)
+        return FinishAnswer(isFinished: true)
+    }
+
+    private func finishUpgrade(_ request: FinishRequest, movingBy mover: any MoveKeeping, manifestID id: UInt64)
+        async throws -> FinishAnswer
+    {
         let sizes = try await mover.weighSources()
         guard request.caches != nil || sizes.values.allSatisfy({ $0.keys == 0 }) else {
             throw Problem(
@@ -46,15 +60,20 @@ extension JobService.Parts {
         let plan = try await mover.propose(caches: caches, isForced: request.isForced, sizes: sizes)
         guard request.isConfirmed else { return FinishAnswer(isFinished: false, sizes: sizes) }
 
-        if !cluster.registry.view.isOpen(.finish, manifestID: id) {
-            if let objectionToFinish { throw objectionToFinish }
-            partitions.logger.info("the upgrade is finished", metadata: ["by": "\(request.author)"])
-            let outcome = await cluster.record(.oneToSeven, plan: plan, manifestID: id, by: request.author)
-            // Whoever has overtaken the change has opened the gate too.
-            if case .overtaken = outcome {} else { _ = try outcome.pending() }
-        }
+        try await recordFinish(moving: plan, manifestID: id, by: request.author)
         try await requireFixedPlan(with: caches)
         return FinishAnswer(isFinished: true, sizes: sizes)
+    }
+
+    /// Another finish may have come first while this one was waiting.
+    private func recordFinish(moving plan: MovePlan?, manifestID id: UInt64, by author: String) async throws {
+        guard !cluster.registry.view.hasKey(of: .finish, manifestID: id) else { return }
+        if let objectionToFinish { throw objectionToFinish }
+        partitions.logger.info("the upgrade is finished", metadata: ["by": "\(author)"])
+        let hasBegun = cluster.registry.view.hasBegun(.oneToSeven, manifestID: id)
+        let outcome = await cluster.recordFinish(moving: hasBegun ? nil : plan, manifestID: id, by: author)
+        // Whoever has overtaken the change has opened the gate too.
+        if case .overtaken = outcome {} else { _ = try outcome.pending() }
     }
 
     /// Waits until a plan is fixed, and throws if that has other caches.
@@ -65,7 +84,7 @@ extension JobService.Parts {
                 guard record.plan.caches != caches else { return }
                 let kept = record.plan.caches.members.map { "\($0.oldNumber)" }.joined(separator: ", ")
                 let choice = kept.isEmpty ? "no database" : "database \(kept)"
-                throw Problem(.conflict, "The upgrade was already finished, and kept \(choice) as a cache.")
+                throw Problem(.conflict, "An earlier finish has kept \(choice) as a cache.")
             }
             guard partitions.loop.monotonicNow < deadline, !cluster.node.isDraining else {
                 throw Problem(.deadline, "The upgrade is finished, but no keys have moved yet: see tribe status.")

@@ -5,7 +5,7 @@ import Raft
 import Reactor
 import Settings
 
-// Follows and enforces `UpgradeGate.finish`. Runs on the first loop.
+// Follows the upgrade gates, and enforces `UpgradeGate.finish`. Runs on the first loop.
 extension JobService.Parts {
     /// Nil unless this node's manifest is that of the cluster.
     var manifestID: UInt64? {
@@ -28,7 +28,8 @@ extension JobService.Parts {
     /// Call it when the registry, the links, the manifest or the partitions have changed.
     func reconcileUpgrade() {
         let registry = cluster.registry.view
-        partitions.isUpgradeFinished = manifestID.map { registry.isOpen(.finish, manifestID: $0) }
+        partitions.allowsTables12 = manifestID.map { registry.hasKey(of: .durableSeven, manifestID: $0) }
+        partitions.isUpgradeFinished = manifestID.map(registry.isUpgradeFinished)
         for move in DatabaseMove.allCases { cluster.moves[move]?.reconcile(manifestID: manifestID) }
         partitions.zeroStage = cluster.node.live.zeroStage
         partitions.guardsOldKeys = !keeper.isRenamed && DatabaseMove.allCases.contains(where: mustGuard)

@@ -50,8 +50,9 @@ extension Operation {
         "finishUpgrade", "Finish an upgrade, after which no node can go back",
         detail: """
             Until then, the cluster stores nothing that the previous release cannot read. It is refused while a node \
-            is absent or runs an older release, and names those. A new cluster does not need it. The keys of Redis \
-            databases 1 to 7 move to disk, so it is also refused unless they fit in each node's memory and disk.
+            is absent or runs an older release, and names those. A new cluster does not need it. If the last upgrade \
+            was never finished, the keys of Redis databases 1 to 7 move to disk, and must fit in each node's memory \
+            and disk.
             """,
         tag: .jobs, role: .admin,
         body: .json(
@@ -71,7 +72,7 @@ extension Operation {
                     .json(
                         .object([
                             .required("finished", .boolean, "Whether the upgrade is finished now."),
-                            .required("databases", .array(oldDatabase), "1 to 7, unless it was finished before."),
+                            .required("databases", .array(oldDatabase), "1 to 7, unless they have moved before."),
                         ]))
                 ])
         ],

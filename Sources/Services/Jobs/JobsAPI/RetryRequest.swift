@@ -62,7 +62,7 @@ extension RetryRequest {
         guard state != .leased, state != .completed else {
             throw Problem(.conflict, "A job that is running or has completed cannot run again from a step.")
         }
-        guard state.isSettled || !call.node.live.awaitsFinish else {
+        guard state.isSettled || !call.node.live.awaitsTables12 else {
             throw Problem(.upgradePending, "Until `tribe upgrade finish`, cancel the job before you rerun its steps.")
         }
     }

@@ -265,8 +265,8 @@ package final class DataDirectory: Sendable {
         try HostFile.replace("\(folder)/\(move.name)", with: record.line)
     }
 
-    /// Only the previous release reads this file, after a step back. Without it, that would serve databases 8 to 15
-    /// from memory. With 3 it serves their logs, and with 1 it waits for its peers. Blocking.
+    /// Only the release that wrote old data reads this file, after a step back. Without it, that would serve databases
+    /// 8 to 15 from memory. With 3 it serves their logs, and with 1 it waits for its peers. Blocking.
     package func noteDurableDatabases(areSwitched: Bool = true) throws(HostFile.Failure) {
         try HostFile.replace("\(folder)/groups", with: Array((areSwitched ? "3\n" : "1\n").utf8))
     }

@@ -72,8 +72,8 @@ package final class LiveSettings: Sendable {
     /// Whether 1 to 7 are second names for the caches 16 to 22.
     package var hasOldNumbers: Bool { sevenStage.hasOldKeys }
 
-    /// Whether the cluster is known to wait for `tribe upgrade finish`, and so keeps the previous release's defaults.
-    package var awaitsFinish: Bool { sevenStage == .cache }
+    /// Whether gate 15 is known to be shut, so that the cluster keeps the defaults of job tables 11.
+    package var awaitsTables12: Bool { sevenStage == .cache }
 
     /// The durable databases that have logs, in the order of their numbers.
     package var durableDatabases: [DatabaseID] {

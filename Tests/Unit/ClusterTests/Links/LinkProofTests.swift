@@ -39,7 +39,7 @@ struct LinkProofTests {
             using: &random)
         let (id, peer) = (ConnectionID(rawValue: 2), LinkNetwork.identity(b))
         let hello = Hello(
-            versions: 4...14, cluster: "test", identity: peer, kind: .control, round: 9, roster: roster.version)
+            versions: 4...15, cluster: "test", identity: peer, kind: .control, round: 9, roster: roster.version)
         for input in [.start, .link(.accepted(id, claimed: nil)), .link(.received(id, hello.frame))] as [ClusterInput] {
             _ = core.step(input, at: moment, using: &random)
         }

@@ -59,30 +59,19 @@ struct LinkTableTests {
         LinkTable(own: LinkNetwork.identity(a), roster: LinkNetwork.roster(["a", "b", "c"]))
     }
 
-    @Test func aNodeWorksBesideThePreviousReleaseAndAdoptsNoPeersLowestVersion() {
+    @Test func aNodeWorksBesideThePreviousReleaseAndRefusesEarlierOnes() {
         var table = makeTable()
-        #expect(greet(&table, as: b, 2, 15...15) == 4...15)
-        #expect(greet(&table, as: c, 4, 4...13) == nil)
-        #expect(greet(&table, as: c, 6, 5...14) == 4...15 && table.version(of: c) == 14)
+        #expect(greet(&table, as: b, 2, 16...17) == 15...16 && table.version(of: b) == 16)
+        #expect(greet(&table, as: c, 4, 4...14) == nil && table.incompatiblePeers == [c])
+        #expect(greet(&table, as: c, 6, 4...15) == 15...16 && table.version(of: c) == 15)
     }
 
     @Test func anOpenGateRefusesOlderPeers() {
         var table = makeTable()
-        greet(&table, as: b, 2, 5...14)
-        table.versionRequired = 15
+        greet(&table, as: b, 2, 4...15)
+        table.versionRequired = 16
         #expect(table.outdatedPeers == [b])
-        #expect(greet(&table, as: c, 4, 5...14) == nil && greet(&table, as: c, 6, 4...15) == 4...15)
-    }
-
-    /// Durable rule: first move.
-    @Test func aNodeWithOldDataOffersOnlyTheLatestVersionUntilThatHasMoved() {
-        var table = makeTable()
-        greet(&table, as: b, 2, 4...14)
-        table.offersOnlyLatest = true
-        #expect(table.outdatedPeers == [b] && table.versions == 15...15)
-        #expect(greet(&table, as: c, 4, 4...14) == nil && table.incompatiblePeers == [c])
-        table.offersOnlyLatest = false
-        #expect(greet(&table, as: c, 6, 4...14) == 4...15 && table.outdatedPeers.isEmpty)
+        #expect(greet(&table, as: c, 4, 4...15) == nil && greet(&table, as: c, 6, 15...16) == 15...16)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -187,7 +176,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...14,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...15,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -235,7 +224,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("older release") == (versions.upperBound < 14))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("older release") == (versions.upperBound < 15))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

@@ -16,8 +16,8 @@ struct DurableRequestTests {
         bench.begin(database, isChange: true, key: 1, hops: hops, isPatient: isPatient)
     }
 
-    private func sendToA(isCurrent: Bool = true) {
-        _ = bench.link([.init(a, isCurrent: isCurrent), .init(b)])
+    private func sendToA() {
+        _ = bench.link([.init(a), .init(b)])
         bench.setRoute(.forward([a]), of: database)
         #expect(pop() == [.send(1, to: a)])
     }
@@ -53,12 +53,6 @@ struct DurableRequestTests {
         sendToA()
         #expect(bench.link([.init(a, isSuspect: true)]).isEmpty && bench.tick(after: 20_000).isEmpty)
         #expect(bench.link([]) + bench.tick(after: 20) == [.finish(1, .unanswered(mayStand: true))])
-    }
-
-    @Test func thePreviousReleaseIsNotToldToWait() {
-        sendToA(isCurrent: false)
-        #expect(bench.heads[1]?.patience == .zero)
-        #expect(bench.tick(after: 5_000) == [.finish(1, .unanswered(mayStand: true))])
     }
 
     @Test(arguments: [true, false]) func aPatientPeerAlwaysGetsAnAnswer(hasRun: Bool) {

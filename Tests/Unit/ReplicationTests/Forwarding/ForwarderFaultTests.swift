@@ -43,13 +43,13 @@ struct ForwarderFaultTests {
     }
 
     /// Cache rule: hidden entries.
-    @Test(arguments: [true, false]) func aRefusalWhileEntriesAreHiddenNamesTheAbsentNodes(isPeerCurrent: Bool) {
+    @Test func aRefusalWhileEntriesAreHiddenNamesTheAbsentNodes() {
         let bench = unsure(.open)
         bench.certainty = .entriesHidden
-        _ = bench.link([.init(ForwarderBench.asker, isCurrent: isPeerCurrent)], absent: [ForwarderBench.c])
+        _ = bench.link([.init(ForwarderBench.asker)], absent: [ForwarderBench.c])
         #expect(bench.begin(isChange: true) == [.finish(1, .copiesMissing([ForwarderBench.c]))])
         _ = bench.begin(isChange: true, hops: 1)
-        #expect(bench.answers == [.refused(isPeerCurrent ? .copiesMissing : .late)])
+        #expect(bench.answers == [.refused(.copiesMissing)])
     }
 
     @Test func withoutTheLeaseOnlyOtherWorkRuns() {

@@ -17,7 +17,7 @@ extension MoveKeeper {
             diagnostics.append(
                 older.isEmpty
                     ? Diagnostic(.oldDataMigrating, obstacleText)
-                    : Diagnostic(.oldDataBesideOlderNodes, older.phrase, TribeVersion.previous))
+                    : Diagnostic(.oldDataBesideOlderNodes, older.phrase))
         case (.oneToSeven, .closed): diagnostics.append(Diagnostic(.databasesMoving, obstacleText))
         case (_, .moved): break
         }
@@ -32,7 +32,7 @@ extension MoveKeeper {
         if move == .zero, snapshots.lacksOldKeys {
             return ": its snapshot does not fit, so raise cache.memory and restart it"
         }
-        let absent = cluster.obstacles(to: .finish).absent
+        let absent = cluster.obstacles(to: .durableSeven).absent
         guard absent.isEmpty || record.plan.isFixed else { return ": waiting for \(absent.phrase)" }
         return switch obstacle {
         case .nodes(let nodes): ": waiting for \(nodes.phrase)"

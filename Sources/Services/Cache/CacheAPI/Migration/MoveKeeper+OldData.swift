@@ -15,7 +15,6 @@ extension MoveKeeper {
     static let eightToFifteen = DatabaseID.allDurable.filter { $0.volatileTwin != nil }
 
     func applyStageOfZero() {
-        cluster.reconcileVersions()
         // While a node is absent, the others copy its share, and would evict to make room.
         node.cache.spareOldKeys(record.stage.hasOldKeys)
         switch record.stage {
@@ -35,9 +34,9 @@ extension MoveKeeper {
         }
     }
 
-    /// An absent node may come back with the previous release, and with keys that its clients have changed since.
+    /// An absent node may come back with an older release, and with keys that its clients have changed since.
     private var mayMigrate: Bool {
-        record.stage == .cache && cluster.view.snapshot.isJoined && cluster.obstacles(to: .finish) == ([], [])
+        record.stage == .cache && cluster.view.snapshot.isJoined && cluster.obstacles(to: .durableZero) == ([], [])
     }
 
     func openGate() async throws {
@@ -63,7 +62,7 @@ extension MoveKeeper {
 
         let mover = KeyMover(node: node)
         let bytes = try await mover.weigh(mover.findSources(of: move)[0]).bytes
-        let wayBack = "or go back to \(TribeVersion.previous) and empty database 0 there if it is a cache"
+        let wayBack = "or go back to the release that wrote them, and empty database 0 there if it is a cache"
         if let shortage = Self.shortage(of: bytes, in: reports.mapValues(\.room)) {
             return "the keys of Redis database 0 \(shortage): two thirds of its cache.memory, less its other "
                 + "never-evicted entries. Raise cache.memory, \(wayBack)"

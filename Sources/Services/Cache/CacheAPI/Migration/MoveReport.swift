@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// A node's answer to `PeerQuestion.move`. The previous release ends its own after `room`.
+/// A node's answer to `PeerQuestion.move`.
 ///
 ///     stage 1 | manifest id 8 | has disk 1 | is prepared 1 | is quiet 1 | room 8
 ///     disk room 8 | budget 8 | never evicted 8 | time 8 | list of (cache 1 | client)
@@ -55,8 +55,6 @@ struct MoveReport: Equatable, Sendable {
         var report = try MoveReport(
             stage: stage, manifestID: manifestID, isPrepared: reader.flag(), isQuiet: reader.flag(),
             room: reader.count())
-        guard reader.remaining > 0 else { return report }
-
         report.diskRoom = try reader.count()
         report.budget = try reader.count()
         report.neverEvicted = try reader.count()

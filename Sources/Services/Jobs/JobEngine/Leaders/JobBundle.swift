@@ -9,13 +9,8 @@ package struct JobBundle {
     private var jobCount = 0
     private var byteCount = 0
     private let bytesMax: Int
-    private let takesPlans: Bool
 
-    /// - Parameter takesPlans: the bundle may be one that `needsFinish`.
-    package init(bytesMax: Int = 256 << 10, takesPlans: Bool = false) {
-        self.bytesMax = bytesMax
-        self.takesPlans = takesPlans
-    }
+    package init(bytesMax: Int = 256 << 10) { self.bytesMax = bytesMax }
 
     /// Returns false, and changes nothing, if the command cannot join this bundle.
     package mutating func add(_ command: JobCommand) -> Bool {
@@ -41,7 +36,7 @@ package struct JobBundle {
     /// Returns zero for a command that cannot be bundled.
     private func jobCount(of command: JobCommand) -> Int {
         if case .settle(let settlements) = command { return settlements.count }
-        if case .enqueue(let request) = command, takesPlans || !command.needsAutomation { return request.jobs.count }
+        if case .enqueue(let request) = command { return request.jobs.count }
         return 0
     }
 

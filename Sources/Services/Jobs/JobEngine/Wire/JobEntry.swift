@@ -120,7 +120,7 @@ extension JobCommand {
         case .removeDead: .removeDead
         case .resume: .resume
         case .durable: .durable
-        case .many: needsFinish ? .manyWithPlans : .many
+        case .many(let requests): requests.contains(where: \.needsAutomation) ? .manyWithPlans : .many
         case .step(let request) where request.concernsChildren: request.isJoin ? .join : .spawn
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
         case .deleteQueue: .deleteQueue
@@ -172,7 +172,7 @@ extension JobCommand {
         case .step(let request): request.write(to: &writer)
         case .many(let requests):
             writer.append(list: requests) { $1.write(to: &$0) }
-            if needsFinish { for request in requests { request.writePlans(to: &writer) } }
+            if kind == .manyWithPlans { for request in requests { request.writePlans(to: &writer) } }
         }
     }
 

@@ -144,9 +144,9 @@ package final class JobRestore: RestoreSink {
         }
     }
 
-    /// Nodes of the previous release could not open the file.
+    /// Job tables 12 must not come into a cluster whose gate 15 is shut.
     private func objection(to file: RestoredFile) -> Problem? {
-        guard file.machineVersion >= .gates, held.isUpgradeFinished != true else { return nil }
+        guard file.machineVersion >= .gates, held.allowsTables12 != true else { return nil }
         return Problem(
             .conflict, "The backup is from after an upgrade's finish. Run `tribe upgrade finish` here first.")
     }

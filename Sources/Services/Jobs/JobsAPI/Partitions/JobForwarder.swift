@@ -112,17 +112,11 @@ final class JobForwarder {
 extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
-        var work = work
-        // A refusal would cost the job its release, which matters more than the reason.
-        if held.isUpgradeFinished != true, case .command(.settle(let settlements), let id) = work {
-            work = .command(.settle(settlements.map(\.withoutReason)), id: id)
-        }
-
         let index = Int(partition.rawValue)
         if case .command(let command, let id) = work, index < gathered.count, !mayBeRefused(command) {
             if gathered[index]?.add(command, time: time, completion) == true { return }
             sendGathered(to: partition)
-            var new = Gathered(bundle: JobBundle(takesPlans: held.isUpgradeFinished == true), id: id, time: time)
+            var new = Gathered(bundle: JobBundle(), id: id, time: time)
             if new.add(command, time: time, completion) {
                 gathered[index] = new
                 return loop.atEndOfTurn { [self] in sendGathered(to: partition) }
@@ -132,7 +126,12 @@ extension JobForwarder {
     }
 
     /// Such a command shares no entry with those of other callers, which would be refused with it.
-    private func mayBeRefused(_ command: JobCommand) -> Bool { held.isUpgradeFinished != true && command.needsFinish }
+    private func mayBeRefused(_ command: JobCommand) -> Bool { isGateOpen(for: command) != true }
+
+    /// Nil while this node cannot tell.
+    private func isGateOpen(for command: JobCommand) -> Bool? {
+        command.needsFinish ? held.isUpgradeFinished : command.needsTables12 ? held.allowsTables12 : true
+    }
 
     private func sendGathered(to partition: JobPartitionID) {
         guard let all = gathered[Int(partition.rawValue)].take() else { return }
@@ -154,8 +153,7 @@ extension JobForwarder {
             let mayShare = !mayBeRefused(command)
             if mayShare, open?.add(command, time: time, completion) == true { continue }
             close()
-            let bundle = JobBundle(bytesMax: .max, takesPlans: held.isUpgradeFinished == true)
-            var new = Gathered(bundle: bundle, id: nil, time: time)
+            var new = Gathered(bundle: JobBundle(bytesMax: .max), id: nil, time: time)
             if mayShare, new.add(command, time: time, completion) {
                 open = new
             } else {
@@ -287,7 +285,7 @@ extension JobForwarder {
         case .query: return nil
         // Old keys of databases 8 to 15 move into their logs before gate 14 opens.
         case .command(.durable, _) where held.zeroStage == .cache: return nil
-        case .command(let command, _) where mayBeRefused(command) && held.isUpgradeFinished == false:
+        case .command(let command, _) where isGateOpen(for: command) == false:
             return .answer(.refused(.awaitsFinish))
         case .command(let command, _) where mayBeRefused(command): return .notBegun(missing: [])
         case _ where held.zeroStage == .cache: return .oldData

@@ -14,7 +14,7 @@ enum ScheduleHandlers {
 
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        let isFinished = !service.node.live.awaitsFinish
+        let isFinished = !service.node.live.awaitsTables12
         guard let name = call.scheduleInPath(),
             let (schedule, isPaused) = exchange.readJSON(body, { read(&$0, id: name.id, isFinished: isFinished) })
         else { return }

@@ -29,7 +29,6 @@ enum BatchedTransaction {
 extension CommandExecutor {
     /// The size of a transaction that may be an item of a `DurableBatch`, and otherwise nil.
     func batchedByteCount(of sent: [QueuedCommand]) -> Int? {
-        guard arePeersCurrent else { return nil }
         var byteCount = 0
         for queued in sent {
             let list = queued.list

@@ -226,7 +226,7 @@ extension PubSubHub {
             var count = 0
             let audiences = try subscriptions.audiences(of: message.channel, isSharded: message.isSharded)
             deliver(message, to: audiences, count: &count)
-            // The receiving node adds the new number, because the event may come from the previous release.
+            // Events travel under the old number, and the receiving node adds the new one.
             if node.live.hasOldNumbers, let renamed = message.underNewNumber {
                 let others = try subscriptions.audiences(of: renamed.channel, isSharded: false)
                 let served = Set(audiences.compactMap(\.pattern))

@@ -31,9 +31,7 @@ final class PubSubRelay {
         loop.assertInLoop()
         let peers = cluster.view.snapshot.links.keys.sorted()
         // The question goes first, or a subscriber that leaves on getting its message would not be counted.
-        if !question.channels.isEmpty {
-            ask(peers.filter(cluster.view.snapshot.speaksLatest), question, completion: completion)
-        }
+        if !question.channels.isEmpty { ask(peers, question, completion: completion) }
 
         var frame = PublishedFrame(number: frameNumber)
         frameNumber += 1

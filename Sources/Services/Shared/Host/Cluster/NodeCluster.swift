@@ -65,7 +65,6 @@ package final class NodeCluster: @unchecked Sendable {
         }
         self.shell = shell
         self.links = links
-        reconcileVersions()
         enforceRegistry()
         shell.start(links)
     }
@@ -74,9 +73,6 @@ package final class NodeCluster: @unchecked Sendable {
     package func startAlone() {
         changed(view.snapshot, [], rosterChanged: false)
     }
-
-    /// Call it when `LiveSettings.hasOldData` has changed. The previous release would let clients change that data.
-    package func reconcileVersions() { shell?.offerOnlyLatestVersion(node.live.hasOldData) }
 
     /// See `LinkTable.incompatiblePeers`.
     package var incompatiblePeers: [NodeID] { shell?.incompatiblePeers ?? [] }
@@ -227,7 +223,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
-            .durableDatabases, .move, .keyCount, .slowCommands, .receivers, .arrival, nil:
+            .move, .keyCount, .slowCommands, .receivers, .arrival, nil:
             completion([])
         }
     }

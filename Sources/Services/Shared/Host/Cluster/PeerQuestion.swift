@@ -26,9 +26,6 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case hotKeys = 12
     /// "How many clients have subscribed to these channels?" See `SubscriberQuestion`.
     case subscribers = 13
-    /// A new node of the previous release asks whether databases 8 to 15 are durable, and serves them once a peer has
-    /// answered 3.
-    case durableDatabases = 14
     /// Asks for the node's `KeyCount` of a database.
     case keyCount = 15
     /// Asks for the node's slow log. See `SlowCommands`.

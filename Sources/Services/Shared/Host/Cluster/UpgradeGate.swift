@@ -8,16 +8,23 @@ package import Web
 /// The key names the id of the jobs' manifest. The package starts every server alone, and the registry merges all keys,
 /// so without the id a server that joins would open the gate of its new cluster.
 package enum UpgradeGate: UInt16, Sendable {
-    /// Job tables 10. Only the previous release reads this key.
+    /// Job tables 10. Only a release that wrote old data reads this key, after a step back.
     case fairTurns = 13
     /// Job tables 11, and the move of database 0. A cluster with old data opens it by itself
     /// (durable rule: first move).
     case durableZero = 14
-    /// All that the previous release cannot read, and the move of databases 1 to 7. It opens only with
-    /// `tribe upgrade finish`, or when a cluster of new nodes begins its jobs. Until then, the cluster can go back.
-    case finish = 15
+    /// Job tables 12, and the move of databases 1 to 7. A cluster that lacks it opens it with `tribe upgrade finish`.
+    case durableSeven = 15
+    /// All that the previous release cannot read. It opens only with `tribe upgrade finish`, or when a cluster of new
+    /// nodes begins its jobs. Until then, the cluster can go back. It belongs to no move, because a node that has moved
+    /// writes that move's keys again by itself.
+    case finish = 16
 
     fileprivate func key(manifestID: UInt64) -> String { RegistryView.stateKey("\(rawValue)", manifestID) }
+
+    fileprivate func record(manifestID: UInt64) -> (key: String, value: [UInt8]?) {
+        (key(manifestID: manifestID), Array("\(rawValue)".utf8))
+    }
 }
 
 extension DatabaseMove {
@@ -25,7 +32,7 @@ extension DatabaseMove {
     fileprivate var gates: [UpgradeGate] {
         switch self {
         case .zero: [.fairTurns, .durableZero]
-        case .oneToSeven: [.finish]
+        case .oneToSeven: [.durableSeven]
         }
     }
 
@@ -39,8 +46,8 @@ extension DatabaseMove {
     fileprivate func records(_ plan: MovePlan, hasMoved: Bool, manifestID id: UInt64)
         -> [(key: String, value: [UInt8]?)]
     {
-        var records: [(key: String, value: [UInt8]?)] = gates.map {
-            ($0.key(manifestID: id), plan == MovePlan() ? Array("\($0.rawValue)".utf8) : plan.json)
+        var records = gates.map {
+            plan == MovePlan() ? $0.record(manifestID: id) : ($0.key(manifestID: id), plan.json)
         }
         if plan.isFixed { records.append((planKey(manifestID: id), plan.json)) }
         if hasMoved { records.append((movedKey(manifestID: id), Array("true".utf8))) }
@@ -57,12 +64,18 @@ extension RegistryView {
         "\(gateKeyPrefix)-\(name)-\(String(manifestID, radix: 16))"
     }
 
-    package func isOpen(_ gate: UpgradeGate, manifestID: UInt64) -> Bool {
+    package func hasKey(of gate: UpgradeGate, manifestID: UInt64) -> Bool {
         self[gate.key(manifestID: manifestID)] != nil
     }
 
+    /// Whether `UpgradeGate.finish` is open. Its key counts only once the moves have ended, so that the command that
+    /// writes it need not wait for them.
+    package func isUpgradeFinished(manifestID id: UInt64) -> Bool {
+        hasKey(of: .finish, manifestID: id) && hasEnded(.oneToSeven, manifestID: id)
+    }
+
     package func hasBegun(_ move: DatabaseMove, manifestID: UInt64) -> Bool {
-        move.gates.last.map { isOpen($0, manifestID: manifestID) } ?? false
+        move.gates.last.map { hasKey(of: $0, manifestID: manifestID) } ?? false
     }
 
     package func hasEnded(_ move: DatabaseMove, manifestID: UInt64) -> Bool {
@@ -94,10 +107,17 @@ extension NodeCluster {
 
     /// Opens the move's gates, and records its plan and its end. Writes even the keys that the registry has.
     package func record(
-        _ move: DatabaseMove, plan: MovePlan = MovePlan(), hasMoved: Bool = false, manifestID: UInt64,
-        by author: String = "upgrade"
+        _ move: DatabaseMove, plan: MovePlan = MovePlan(), hasMoved: Bool = false, manifestID: UInt64
     ) async -> RegistryOutcome {
         let records = move.records(plan, hasMoved: hasMoved, manifestID: manifestID)
+        return await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }
+    }
+
+    /// Writes the key of `UpgradeGate.finish`. With a plan, the same change begins the move of databases 1 to 7.
+    package func recordFinish(moving plan: MovePlan?, manifestID id: UInt64, by author: String) async -> RegistryOutcome
+    {
+        let move = plan.map { DatabaseMove.oneToSeven.records($0, hasMoved: false, manifestID: id) } ?? []
+        let records = move + [UpgradeGate.finish.record(manifestID: id)]
         return await awaitCallback { registry.change(records, by: author, completion: $0) }
     }
 
@@ -114,9 +134,11 @@ extension NodeCluster {
     package func openGates(ofNewManifest id: UInt64) async {
         var records: [(key: String, value: [UInt8]?)] = []
         for move in DatabaseMove.allCases {
-            if move == .oneToSeven, !obstacles(to: .finish).older.isEmpty { break }
             guard await moves[move]?.isClusterNew() ?? true else { break }
             records += move.records(MovePlan(), hasMoved: true, manifestID: id)
+            if move == .oneToSeven, obstacles(to: .finish).older.isEmpty {
+                records.append(UpgradeGate.finish.record(manifestID: id))
+            }
         }
         while !records.isEmpty, !node.isDraining {
             let outcome = await awaitCallback { registry.change(records, by: "upgrade", completion: $0) }

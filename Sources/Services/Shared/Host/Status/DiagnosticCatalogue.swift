@@ -103,8 +103,9 @@ extension DiagnosticKind {
         remedy: "start the other nodes")
     package static let oldDataBesideOlderNodes = DiagnosticKind(
         "oldDataBesideOlderNodes", .degradesNode,
-        "has the data of an unfinished upgrade, so it serves nothing, and cannot work with …. Go back to … on this "
-            + "node, run `tribe upgrade finish`, and upgrade again", sets: .databaseRefuses,
+        "has the data of an unfinished upgrade, so it serves nothing, and cannot work with …. On this node, go back "
+            + "to the release that wrote the data, run `tribe upgrade finish`, and upgrade one release at a time",
+        sets: .databaseRefuses,
         remedy: "upgrade no other node until then. See [Old data](operations.md#old-data)")
     package static let oldDataMigrating = DiagnosticKind(
         "oldDataMigrating", .degradesNode, "serves nothing until its old data is migrated…", sets: .databaseRefuses,
@@ -113,7 +114,7 @@ extension DiagnosticKind {
     package static let databasesInMemory = DiagnosticKind(
         "databasesInMemory", .warns,
         "keeps database … in the cache until the upgrade is finished, so a crash can still lose those keys",
-        remedy: "[finish the upgrade](operations.md#finish-the-upgrade)")
+        remedy: "[finish the upgrade](operations.md#after-a-skipped-finish)")
     package static let databasesMoving = DiagnosticKind(
         "databasesMoving", .degradesNode, "holds the commands of databases 1 to 7 until their keys are on disk…",
         sets: .databaseRefuses, remedy: "wait, and start any node that it waits for")
