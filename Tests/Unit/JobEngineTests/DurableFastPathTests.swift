@@ -34,4 +34,20 @@ struct DurableFastPathTests {
         }
         #expect(predictions > 200)
     }
+
+    /// Durable rule: checks.
+    @Test func aCheckWaitsForClaimsAndEarlierTermsButNotForAppends() {
+        var (path, status) = (DurableFastPath(), JobDatabaseStatus(isUsed: true, databases: [8: DurableTables.Row()]))
+        path.addSlow(
+            DurableLogCall(database: 8, .append(DurableAppend(epoch: 0, number: 1))), at: LogIndex(rawValue: 1))
+        #expect(path.state(of: 8, status) == nil && path.answeredState(of: 8, status) != nil)
+
+        path.addSlow(DurableLogCall(database: 8, .claim), at: LogIndex(rawValue: 2))
+        #expect(path.answeredState(of: 8, status) == nil)
+        status.applied = LogIndex(rawValue: 2)
+        #expect(path.answeredState(of: 8, status) != nil)
+
+        _ = path.reset(through: LogIndex(rawValue: 3))
+        #expect(path.answeredState(of: 8, status) == nil)
+    }
 }

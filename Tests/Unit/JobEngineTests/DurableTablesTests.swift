@@ -33,10 +33,12 @@ struct DurableTablesTests {
     @Test func aClaimShutsOutEarlierEpochs() throws {
         let (old, new) = (try claim(), try claim())
         #expect(try call(append(old, 1, tail: [1])) == nil)
-        #expect(try call(.check(epoch: old, last: 0)) == nil)
+        #expect(try call(.check(epoch: old, last: 0...0)) == nil)
         #expect(try call(.page(epoch: old, lane: .tail, from: 0)) == nil)
-        #expect(try call(.check(epoch: new, last: 0)) != nil)
-        #expect(try call(.check(epoch: new, last: 1)) == nil)
+        #expect(try call(.check(epoch: new, last: 0...0)) != nil)
+        #expect(try call(.check(epoch: new, last: 0...1)) != nil)
+        #expect(try call(.check(epoch: old, last: 0...1)) == nil)
+        #expect(try call(.check(epoch: new, last: 1...2)) == nil)
     }
 
     @Test func aGapIsRefusedAndARepeatIsStoredOnce() throws {

@@ -7,10 +7,11 @@ import Testing
 
 /// A store on a loop of its own, asked from the test's thread.
 final class TestJobStore: @unchecked Sendable {
-    // `store` is touched on the loop only.
+    // `store` and `onReady` are touched on the loop only.
 
     let loop: EventLoop
     private var store: JobStore!
+    private var onReady: ((JobStore) -> Void)?
     let ready = Monitor<[ReadyJobs]>([])
     /// Why it has ended; `.some(nil)`: it was closed.
     let end = Monitor<JobStoreError??>(nil)
@@ -30,6 +31,7 @@ final class TestJobStore: @unchecked Sendable {
                 store = try? result.get()
                 store.start { [self] event in
                     if case .ready(let jobs) = event { ready.withLock { $0 += jobs } }
+                    if case .ready = event { onReady.take()?(store) }
                     if case .ended(let fault) = event { end.withLock { $0 = .some(fault) } }
                     if store.raft.isSettled || end.now != nil { opened.withLock { $0 = .some(nil) } }
                 }
@@ -55,6 +57,16 @@ final class TestJobStore: @unchecked Sendable {
     /// Sends without waiting; `answers` gets what comes.
     func send(_ command: JobCommand, id: WriteID? = nil, to answers: Monitor<[JobAnswer?]>) {
         loop.execute { [self] in store.submit(command, id: id) { answer in answers.withLock { $0.append(answer) } } }
+    }
+
+    /// Enqueues while one worker waits for the queue, and returns what its early lease finds.
+    func leaseEarly(behind request: EnqueueRequest) -> JobAnswer? {
+        answers { [self] store, completion in
+            onReady = { $0.submit(.lease(LeaseRequest(queues: [request.queue])), id: nil, completion: completion) }
+            store.submit(.enqueue(request), id: nil) { _ in }
+            store.guessReadyJobs(of: .enqueue(request)) { _ in true }
+            if onReady.take() != nil { completion(nil) }
+        }
     }
 
     private func answers(_ ask: @escaping @Sendable (JobStore, @escaping JobStore.Completion) -> Void) -> JobAnswer? {

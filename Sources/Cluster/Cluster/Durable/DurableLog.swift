@@ -26,8 +26,9 @@ package enum DurableLogRequest: Hashable, Sendable {
     case claim
     /// Its number must follow that of the last append. A repeat of the last append is reported as successful.
     case append(DurableAppend)
-    /// Succeeds if the log is still as the primary knows it. `last` differs after a restore.
-    case check(epoch: UInt64, last: UInt64)
+    /// Succeeds if the log is still as the primary knows it. `last` differs after a restore. It has two values while
+    /// an append is in flight, which the previous release cannot read.
+    case check(epoch: UInt64, last: ClosedRange<UInt64>)
     /// Reads chunks from this number on. An empty answer means the end of the lane.
     case page(epoch: UInt64, lane: DurableLane, from: UInt64)
     /// Reads the state, for any node.
@@ -41,6 +42,18 @@ package enum DurableLogRequest: Hashable, Sendable {
         case .claim, .append: true
         case .check, .page, .figures: false
         }
+    }
+
+    package var isCheck: Bool { if case .check = self { true } else { false } }
+
+    /// Whether only a node of this release can read it.
+    package var needsLatestProtocol: Bool {
+        if case .check(_, let last) = self { last.lowerBound < last.upperBound } else { false }
+    }
+
+    /// Whether it is a check that a log in this state passes.
+    package func passes(in state: DurableLogState) -> Bool {
+        if case .check(state.epoch, let last) = self { last.contains(state.last) } else { false }
     }
 
     /// The number of record bytes that the request stores.

@@ -27,6 +27,11 @@ extension Forwarder {
             parkAndRetry(request)
         case .refused(let refusal): finish(request, ending(of: request, refusedFor: refusal))
         case .done(var outcome):
+            if let line = request.readLine {
+                request.heldOutcome = outcome
+                move(request, to: .answered)
+                return advance(line)
+            }
             outcome.wasTriedBefore = request.traits.isChange && request.wasTriedBefore
             finish(request, .answered(.done(outcome)))
         }
@@ -54,6 +59,7 @@ extension Forwarder {
         bytes -= request.traits.byteCount
         if request.isOwn, request.traits.isChange, ending.isUnconfirmed { lastUnconfirmedAt = now }
         endings.append((request.work, ending))
+        if let line = request.readLine.take() { advance(line) }
     }
 
     /// Nil if the peer has stopped waiting.

@@ -118,7 +118,7 @@ extension Forwarder {
     /// Whether a request has passed its deadline, or is a peer's and has been parked too long. A primary keeps requests
     /// that wait for its lease, a load or `records`, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
-        guard now < request.deadline else { return !awaitsFate(request) }
+        guard now < request.deadline else { return request.state != .answered && !awaitsFate(request) }
         guard !request.isOwn, request.state == .parked else { return false }
         let time = now.since(request.parkedAt)
         guard time >= Limits.parkTime else { return time >= Limits.retryTime && isStranded(request) }
@@ -136,7 +136,7 @@ extension Forwarder {
         return switch request.state {
         case .executing, .confirming: now < request.patienceEnd || replicas.isAlone
         case .sent(let peer): now < request.patienceEnd && peers[peer] != nil
-        case .new, .parked, .finished: false
+        case .new, .parked, .answered, .finished: false
         }
     }
 

@@ -56,7 +56,7 @@ package protocol Work: AnyObject {
     func write(to writer: inout WireWriter)
 
     /// Runs on the local shard and reports to `Forwarder.handleOutcome`. A change must report within this call, so that
-    /// the shard's pending changes belong to it alone.
+    /// the shard's pending changes belong to it alone. So must a durable database's request with `RequestHead.isRead`.
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
@@ -111,9 +111,14 @@ package protocol ReplicaService: AnyObject {
     /// entries that each follower of a cache partition gets, and zero for a durable one.
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int
 
+    /// Call it just before a read of a durable database runs, so that `confirm` knows which keys it has seen.
+    func beginRead(of partition: PartitionID)
+
     /// Confirms a read of a durable database, whose reply holds `bytes` bytes. Reports `token` once everything that the
     /// read saw is stored, and no other node has taken over.
-    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken)
+    ///
+    /// - Parameter mayOvertake: the read may be reported before changes of other keys that ran earlier.
+    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken)
 
     /// Replicates changes that no request waits for, such as entries that reads found expired.
     func commitDrops()

@@ -149,8 +149,18 @@ extension LeaseWaiters {
         }
     }
 
+    /// The worker that `wake` would choose first for these jobs.
+    package func firstIdle(for jobs: ReadyJobs) -> UInt64? { firstIdle(for: jobs) { _ in } }
+
     /// Returns the next idle worker that accepts these jobs. Busy ones on the way are told to look again.
     private mutating func next(for jobs: ReadyJobs) -> UInt64? {
+        var busy: [UInt64] = []
+        let idle = firstIdle(for: jobs) { busy.append($0) }
+        for id in busy { slots[id]?.isCalled = true }
+        return idle
+    }
+
+    private func firstIdle(for jobs: ReadyJobs, passing passBusy: (UInt64) -> Void) -> UInt64? {
         guard let line = lines[jobs.queue], let first = slots[line[0].id]?.waiter else { return nil }
         let start = first.nodes > 1 ? first.nodeIndex * line.count / first.nodes : 0
         for offset in line.indices {
@@ -159,7 +169,7 @@ extension LeaseWaiters {
                 continue
             }
             if !slot.isBusy { return id }
-            slots[id]?.isCalled = true
+            passBusy(id)
         }
         return nil
     }

@@ -58,9 +58,9 @@ package actor JobService: NodeService {
         let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
-        let calls = JobForwarder(held, leases, send: peers.send)
+        let calls = JobForwarder(held, leases, send: peers.send) { [unowned cluster] in cluster.speaksLatest($0) }
 
-        held.onReady = { [unowned leases] in leases.wake($0) }
+        held.leases = leases
         held.onReconcile = { [unowned self] in
             parts?.applyPartitionViews()
             forgetRenameOnceConfirmed()

@@ -167,7 +167,8 @@ extension CacheNode: ReplicaService {
     }
 
     func commitDrops() {}
-    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
+    func beginRead(of partition: PartitionID) {}
+    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 
     var isStale: Bool { isStale(since: now) }
 

@@ -172,6 +172,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case replyBeforeLog = "reply-before-log"
     /// A primary passes the check of its epoch without asking the log.
     case checkLocally = "check-locally"
+    /// A read of one of the keys counts as clean, whatever has changed.
+    case forgetDirtyKey = "forget-dirty-key"
+    /// A clean read is answered without a check of the epoch.
+    case skipCleanCheck = "skip-clean-check"
     /// The log's leader gives a former primary's append the current epoch.
     case rewriteStaleEpoch = "rewrite-stale-epoch"
     /// Writes are logged without their ids and outcomes.
@@ -221,7 +225,7 @@ package enum Mutant: String, CaseIterable, Sendable {
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
             .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,
-            .appendPastClaim, .shortcutWithoutRing:
+            .appendPastClaim, .shortcutWithoutRing, .forgetDirtyKey, .skipCleanCheck:
             .durable
         }
     }

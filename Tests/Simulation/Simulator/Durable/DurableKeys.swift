@@ -43,11 +43,17 @@ struct DurableKeys: ~Copyable {
         (names + [historyName]).map { table.peek(table.key($0.span), now: 0, tags: NoTags())?.encoded }
     }
 
-    mutating func run(_ request: DurableRequest, now: WallTime) -> DurableReply {
+    var historyLength: Int { historyList.count }
+
+    /// `isClean`: it is a read that has changed nothing, and whose key is not dirty.
+    mutating func run(_ request: DurableRequest, now: WallTime) -> (reply: DurableReply, isClean: Bool) {
         let name = names[request.key]
+        // The history is the simulator's own, and no part of a read.
+        let position = historyLength
+        table.dirtyKeys.beginRequest()
         if request.action != .peek { _ = table.get(table.key(name.span), now: now.milliseconds, tags: NoTags()) }
-        let reply = DurableReply(id: request.id, position: historyList.count, found: value(name, now), ranAt: now)
-        guard request.isWrite else { return reply }
+        let reply = DurableReply(id: request.id, position: position, found: value(name, now), ranAt: now)
+        guard request.isWrite else { return (reply, !table.dirtyKeys.isTouched) }
         do {
             try change(name, request, now)
             let element = reply.bytes
@@ -55,7 +61,7 @@ struct DurableKeys: ~Copyable {
         } catch {
             preconditionFailure("request \(request.id) has failed: \(error)")
         }
-        return reply
+        return (reply, false)
     }
 
     /// For `Mutant.expireOnStandby`.

@@ -6,7 +6,10 @@ import TestSupport
 
 /// One node's part in a durable database: the shipping `DurableCore`, behind an imitation of `DurableHost`.
 final class DurableNode {
-    var core: DurableCore<DurableReply>
+    /// A reply, and the length of the history that is stored once it is released.
+    typealias Waiter = (reply: DurableReply, stored: Int)
+
+    var core: DurableCore<Waiter>
     private(set) var keys: DurableKeys
     /// Requests that have arrived and not run.
     var requests: [DurableRequest] = []
@@ -14,6 +17,8 @@ final class DurableNode {
     var replies: [DurableReply] = []
     /// When to call `nextCall` at the latest.
     private(set) var tickAt: MonotonicTime = 0
+    /// The length of the history that the log has confirmed. It does not depend on `DirtyKeys`, which it checks.
+    private var storedLength = 0
     private let mutant: Mutant?
     /// For `Mutant.hideNewStart`: the state in the first page of this load.
     private var firstPage: DurableLogState?
@@ -51,7 +56,14 @@ final class DurableNode {
 
     func answered(_ ticket: UInt64, _ request: DurableLogRequest, _ reply: DurableLogReply, at moment: Moment) {
         let reply = tampered(reply.answer, to: request).map { .answer($0) } ?? reply
+        let wasServing = core.phase == .serving
         core.handleLogReply(ticket, reply, &keys.table, at: moment)
+        releaseReplies()
+        if !wasServing { storedLength = keys.historyLength }
+    }
+
+    func answered(check: DurableLogRequest, _ reply: DurableLogReply) {
+        core.handleCheckReply(to: check, reply)
         releaseReplies()
     }
 
@@ -68,10 +80,11 @@ final class DurableNode {
         case .forgotten: break
         case .done(let outcome): hold(DurableReply(outcome))
         case .unknown:
-            let reply = keys.run(request, now: moment.wall)
+            let (reply, isClean) = keys.run(request, now: moment.wall)
             let cachedReply = CachedReply(id: id, executedAt: moment.wall, outcome: reply.bytes)
             recordChanges(cachedReply: request.isWrite && mutant != .dropWriteMarks ? cachedReply : nil, at: moment)
-            hold(reply)
+            let isForgotten = mutant == .forgetDirtyKey && !request.isWrite && request.key == 0
+            if isClean || isForgotten { holdCleanRead(reply) } else { hold(reply) }
         }
     }
 
@@ -82,11 +95,24 @@ final class DurableNode {
     }
 
     private func hold(_ reply: DurableReply) {
-        if mutant == .replyBeforeLog { replies.append(reply) } else { core.holdReply(reply, bytes: 128) }
+        if mutant == .replyBeforeLog {
+            replies.append(reply)
+        } else {
+            core.holdReply((reply, keys.historyLength), bytes: 128)
+        }
+    }
+
+    private func holdCleanRead(_ reply: DurableReply) {
+        var reply = reply
+        reply.position = storedLength
+        if mutant == .skipCleanCheck { replies.append(reply) } else { core.holdCleanRead((reply, 0), bytes: 128) }
     }
 
     private func releaseReplies() {
-        for (reply, copies) in core.takeEnded() where copies != nil { replies.append(reply) }
+        for (waiter, copies) in core.takeEnded() where copies != nil {
+            replies.append(waiter.reply)
+            storedLength = max(storedLength, waiter.stored)
+        }
     }
 
     private func tampered(_ answer: DurableLogAnswer?, to request: DurableLogRequest) -> DurableLogAnswer? {

@@ -16,8 +16,8 @@ struct DurableProcess: SimulatedProcess {
     private let database: DatabaseID
     private let mutant: Mutant?
     private var random: SeededRandom
-    /// The node's latest call. It ignores the answers to earlier ones.
-    private var call: Call?
+    /// The node's latest call, and its checks for clean reads. It ignores the answers to earlier calls.
+    private var pending: [Call] = []
     /// The member that gave the last answer, for a node without a copy of the log.
     private var lastLeader: RaftMember?
     /// The senders of the calls that `log` is working on, by the numbers of their attempts.
@@ -26,10 +26,11 @@ struct DurableProcess: SimulatedProcess {
     private var latestEpoch: UInt64 = 0
 
     private struct Call {
-        let ticket: UInt64
+        /// Nil for a check for clean reads.
+        let ticket: UInt64?
         let request: DurableLogRequest
         let failsAt: MonotonicTime
-        var sendAt: MonotonicTime
+        var sendAt = MonotonicTime.zero
         var attempt: (number: UInt64, member: RaftMember)?
     }
 
@@ -54,15 +55,19 @@ struct DurableProcess: SimulatedProcess {
         if case .terminate = event { return }
         repeat {
             while !log.news.isEmpty { handleNews(log.news.removeFirst(), at: moment, calls: &calls) }
-            if call?.failsAt ?? .never <= moment.monotonic { finish(.timedOut, at: moment) }
-            if let (ticket, request) = node.nextCall(at: moment) {
-                call = Call(
-                    ticket: ticket, request: request, failsAt: moment.monotonic + DurableLogRequest.time, sendAt: 0)
+            while let index = pending.firstIndex(where: { $0.failsAt <= moment.monotonic }) {
+                finish(index, .timedOut, at: moment)
             }
+            let failsAt = moment.monotonic + DurableLogRequest.time
+            if let (ticket, request) = node.nextCall(at: moment) {
+                pending.removeAll { $0.ticket != nil }
+                pending.append(Call(ticket: ticket, request: request, failsAt: failsAt))
+            }
+            if let check = node.core.nextCheck() { pending.append(Call(ticket: nil, request: check, failsAt: failsAt)) }
             checkInvariants()
-            sendIfDue(at: moment.monotonic, calls: &calls)
+            for index in pending.indices { sendIfDue(index, at: moment.monotonic, calls: &calls) }
         } while !log.news.isEmpty
-        calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .never, call?.failsAt ?? .never)))
+        calls.append(.wake(at: pending.reduce(min(log.wakeAt, node.tickAt)) { min($0, $1.sendAt, $1.failsAt) }))
     }
 
     private mutating func handleNews(_ news: JobProcess.News, at moment: Moment, calls: inout [SystemCall]) {
@@ -78,19 +83,24 @@ struct DurableProcess: SimulatedProcess {
             }
             log.send(.reply(number, answer), to: caller, calls: &calls)
         case .heard(.reply(let number, let answer), let member):
-            guard number == call?.attempt?.number else { return }
+            guard let index = pending.firstIndex(where: { $0.attempt?.number == number }) else { return }
             lastLeader = answer == nil ? nil : member
             switch answer {
-            case nil: call?.sendAt = moment.monotonic + Self.retryTime
-            case .durable(let answer): finish(.answer(answer), at: moment)
-            default: finish(.refused, at: moment)
+            case nil: pending[index].sendAt = moment.monotonic + Self.retryTime
+            case .durable(let answer): finish(index, .answer(answer), at: moment)
+            default: finish(index, .refused, at: moment)
             }
         default: self.news.append(news)
         }
     }
 
-    private mutating func finish(_ reply: DurableLogReply, at moment: Moment) {
-        if let call = call.take() { node.answered(call.ticket, call.request, reply, at: moment) }
+    private mutating func finish(_ index: Int, _ reply: DurableLogReply, at moment: Moment) {
+        let call = pending.remove(at: index)
+        if let ticket = call.ticket {
+            node.answered(ticket, call.request, reply, at: moment)
+        } else {
+            node.answered(check: call.request, reply)
+        }
         checkInvariants()
     }
 
@@ -98,8 +108,8 @@ struct DurableProcess: SimulatedProcess {
         do { try node.core.checkInvariants() } catch { news.append(.broken(error)) }
     }
 
-    private mutating func sendIfDue(at now: MonotonicTime, calls: inout [SystemCall]) {
-        guard var call else { return }
+    private mutating func sendIfDue(_ index: Int, at now: MonotonicTime, calls: inout [SystemCall]) {
+        var call = pending[index]
         // A copy that was removed from the log goes on naming its last leader.
         let leader = log.isMeantToHaveCopy ? log.replica?.raft.softState.leader : nil
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
@@ -107,7 +117,7 @@ struct DurableProcess: SimulatedProcess {
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
         let (number, body) = (random.next() as UInt64, DurableLogCall(database: database.shown.value, call.request))
         (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
-        self.call = call
+        pending[index] = call
         let bytes =
             call.request.isChange ? JobEntry(.durable(body), id: nil).bytes : JobProcess.bytes(of: .durable(body))
         log.send(.call(number, bytes), to: member, calls: &calls)

@@ -29,8 +29,8 @@ struct DurableRequest {
 /// The reply to a request. A write also pushes it onto the *history*, a list in the same database.
 struct DurableReply: Equatable {
     let id: UInt64
-    /// The length of the history before the request ran.
-    let position: Int
+    /// The length of the history before the request ran. A clean read comes before the writes that are not stored yet.
+    var position: Int
     /// The key's value before the request ran, or zero if it was absent.
     let found: UInt64
     /// By the primary's clock.

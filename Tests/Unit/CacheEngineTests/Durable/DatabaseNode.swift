@@ -31,7 +31,7 @@ final class NaiveLog {
             var answer = DurableLogAnswer(state)
             answer.isOwnCopyBehind = isOwnCopyBehind
             return answer
-        case .check(let epoch, let last): guard (epoch, last) == (state.epoch, state.last) else { return nil }
+        case .check(let epoch, let last): guard epoch == state.epoch, last.contains(state.last) else { return nil }
         case .page(let epoch, let lane, let from):
             if lane == .base { baseReads += 1 }
             let chunks = lanes[lane, default: []].filter {

@@ -52,6 +52,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     /// A seeded bug: as a primary, it runs a request whose predecessor has not run.
     var ignoresPredecessors = false
     var fitsLine = false
+    var readLine: ReadLine?
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
     var now: MonotonicTime = 1_000
     /// The wall clock minus `now`.
@@ -100,7 +101,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         let work = Named(
             count, WorkTraits(isChange: isChange, byteCount: bytes, orderedKey: key, fitsLine: fitsLine), self)
         guard hops > 0 else {
-            forwarder.submit(partition, isRead: isRead, acks: acks, time: time, isPatient: isPatient, work)
+            forwarder.submit(
+                partition, isRead: isRead, acks: acks, time: time, isPatient: isPatient, readLine: readLine, work)
             return events()
         }
         arriving = work
@@ -230,7 +232,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     func certainty(of partition: PartitionID) -> ContentCertainty { certainty }
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
-    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
+    func beginRead(of partition: PartitionID) {}
+    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
     func holdsReadLease(_ partition: PartitionID) -> Bool { false }
     func holds(_ partition: PartitionID) -> Bool { true }
     func copiesMax(_ partition: PartitionID) -> Int { 2 }

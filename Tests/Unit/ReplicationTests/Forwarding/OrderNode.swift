@@ -154,7 +154,7 @@ final class OrderNode: ForwarderBench {
         return 0
     }
 
-    override func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {
+    override func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {
         let store = world.stores[partition]!
         store.pending.append((token, store.log.count, now + .milliseconds(world.draw(0...30))))
     }

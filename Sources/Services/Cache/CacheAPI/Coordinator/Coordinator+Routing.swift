@@ -21,8 +21,8 @@ extension Coordinator {
     package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && mayRunCacheAtOnce }
 
     /// The host of a durable database whose commands may run on this loop at once (durable rule: direct commands).
-    /// Their replies must wait for `DurableHost.whenStored`. The answer holds for this input, while the host
-    /// `takesDirectCommands`.
+    /// Unless they are clean, their replies must wait for `DurableHost.whenStored`. The answer holds for this input,
+    /// while the host `takesDirectCommands`.
     package func directHost(of partition: PartitionID) -> DurableHost? {
         guard let host = replicaHost?.directHost(of: partition), mayRunCacheAtOnce, !keyspace.isReserved(partition)
         else { return nil }

@@ -77,14 +77,15 @@ package final class Coordinator: @unchecked Sendable {
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
         _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: Interval, isPatient: Bool = false,
-        _ work: any CoordinatedWork, completion: @escaping @Sendable (Forwarder.Ending) -> Void
+        readLine: ReadLine? = nil, _ work: any CoordinatedWork,
+        completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
         if usesLease, hasOthers, mayRead(partition) {
             let outcome = shard.assumeIsolated { work.run(on: $0, node) }
             return completion(.answered(.done(WorkOutcome(bytes: outcome))))
         }
         forwarder.submit(
-            partition, isRead: isRead, time: time, isPatient: isPatient,
+            partition, isRead: isRead, time: time, isPatient: isPatient, readLine: readLine,
             PlainWork(work, in: partition, on: self, completion: completion))
     }
 
@@ -96,8 +97,10 @@ package final class Coordinator: @unchecked Sendable {
         completion: @escaping (Forwarder.Ending) -> Void
     ) {
         let deadline = time.map { loop.monotonicNow + $0 }
+        host.beginRequest()
         let outcome = host.write { shard.assumeIsolated { work.run(on: $0, node) } }
         loop.refreshTime()
+        guard !host.isClean else { return completion(.answered(.done(WorkOutcome(bytes: outcome)))) }
         host.whenStored(bytes: outcome.count, deadline: deadline) { [isChange = work.isChange] isStored in
             completion(isStored ? .answered(.done(WorkOutcome(bytes: outcome))) : .unanswered(mayStand: isChange))
         }

@@ -3,10 +3,14 @@ package import Cluster
 /// Databases share the indexes and the arena. The table counts their entries, limits the memory of entries that are
 /// never evicted, and flushes one database without touching the others.
 extension CacheTable {
-    package func entries(of database: DatabaseID) -> Int { databases[database].entries }
+    package func entries(of database: DatabaseID) -> Int {
+        if database.isDurable { dirtyKeys.noteWalk(of: database.partition) }
+        return databases[database].entries
+    }
 
     package func entries(of database: DatabaseID, in partition: PartitionID) -> Int {
-        partitions[partitions.localPartition(of: partition)].entries(of: database)
+        dirtyKeys.noteWalk(of: partition)
+        return partitions[partitions.localPartition(of: partition)].entries(of: database)
     }
 
     /// Counts an entry that is added (1) or removed (-1).

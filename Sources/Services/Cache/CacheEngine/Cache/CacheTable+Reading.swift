@@ -82,7 +82,10 @@ extension CacheTable {
         var visits = limits.visits
         var shown = 0
         var scope = scope
-        if database.isDurable, let only = database.partition { scope = .partitions(first: only, last: only) }
+        if database.isDurable, let only = database.partition {
+            scope = .partitions(first: only, last: only)
+            dirtyKeys.noteWalk(of: only)
+        }
         var next = collectRefs(
             from: cursor.in(database), scope, of: database, entriesMax: limits.entries, visits: &visits)
         while true {

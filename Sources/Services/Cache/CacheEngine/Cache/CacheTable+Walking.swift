@@ -14,6 +14,7 @@ extension CacheTable {
         _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false, now: UInt64,
         tags: borrowing Tags, _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
+        dirtyKeys.noteWalk(of: partition)
         let localPartition = partitions.localPartition(of: partition)
         var visits = limits.visits
         collected.removeAll(keepingCapacity: true)

@@ -1,9 +1,21 @@
 import Cluster
 
 extension CacheTable {
-    func localPartition(of database: DatabaseID) -> Int {
+    func localPartition(of database: DatabaseID) -> Int { partitions.localPartition(of: partition(of: database)) }
+
+    private func partition(of database: DatabaseID) -> PartitionID {
         guard let partition = database.partition else { preconditionFailure("database \(database.number) is spread") }
-        return partitions.localPartition(of: partition)
+        return partition
+    }
+
+    /// Begins or ends an epoch in which this node serves the durable database.
+    mutating func setServing(_ database: DatabaseID, _ isServing: Bool) {
+        setPrimaryEpoch(at: localPartition(of: database), isPrimary: isServing, leavesTombstones: false)
+        dirtyKeys.reset(partition(of: database), isServed: isServing)
+    }
+
+    func noteStored(_ database: DatabaseID, through take: UInt64) {
+        dirtyKeys.noteStored(through: take, in: partition(of: database))
     }
 
     func size(of database: DatabaseID) -> DurableSize {

@@ -20,6 +20,8 @@ struct DurableWriter {
     private var compaction: Compaction?
     /// When the stored tail was begun or loaded.
     private var tailSince: MonotonicTime?
+    /// The changes of the table's takes up to `take` are in the records up to the offset `end`. See `DirtyKeys`.
+    private var mark: (take: UInt64, end: Int)?
 
     private struct Compaction {
         var base: DurableCompaction
@@ -73,6 +75,8 @@ struct DurableWriter {
             append.tail = tail.takeChunk(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
         }
         stored.tail += append.tail.count
+        // Under a backlog the mark stays until the log has reached it. One that kept moving would never be reached.
+        if mark == nil || tail.taken >= awaited { mark = (table.pending.takes, awaited) }
         let isCopying = compaction?.base.isDone == false
         if isCopying {
             append.base = compaction?.base.takeChunk(bytesMax: limits.chunkBytes, from: table) ?? []
@@ -85,6 +89,13 @@ struct DurableWriter {
         }
         let isNews = !append.tail.isEmpty || append.seals != nil || append.size.keys != state.size.keys
         return isNews || isCopying || state.hasGarbage ? append : nil
+    }
+
+    /// Call it when the log has confirmed the latest append. Returns the last take that is now known to be stored.
+    mutating func confirmTake() -> UInt64? {
+        guard let (take, end) = mark, end <= tail.taken else { return nil }
+        mark = nil
+        return take
     }
 
     /// Whether the log needs compacting. A long tail of new keys does not, since a new base would be just as long.

@@ -16,6 +16,8 @@ package struct DurableFastPath: Sendable {
     /// The last entry that may change a durable database outside the fast path. Until it is applied, only `JobDatabase`
     /// knows the rows.
     package var barrier = LogIndex.zero
+    /// The last entry that may change an epoch: a claim, or any entry of an earlier term. `epochBarrier <= barrier`.
+    private var epochBarrier = LogIndex.zero
     /// The last entry that did not take the fast path, so a request may be waiting for it to be applied.
     private(set) var lastOther = LogIndex.zero
     /// At most one for each durable database.
@@ -25,7 +27,13 @@ package struct DurableFastPath: Sendable {
 
     /// Returns a durable database's state as of the last `takeCommitted`, or nil if only `JobDatabase` knows it.
     func state(of database: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
-        guard status.isUsed, status.applied >= barrier else { return nil }
+        status.applied >= barrier ? answeredState(of: database, status) : nil
+    }
+
+    /// Returns the state after the last append that was answered, or nil if the epoch may have changed since. It is
+    /// enough for a check, because the appends that wait for the disk's thread are then the same primary's.
+    func answeredState(of database: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
+        guard status.isUsed, status.applied >= epochBarrier else { return nil }
         if let latest = latest[database], latest.position.index > status.applied { return latest.state }
         return status.databases[database]?.state
     }
@@ -45,6 +53,12 @@ package struct DurableFastPath: Sendable {
 
     mutating func add(_ append: Append) { uncommitted.append(append) }
 
+    /// Notes an entry that has no prediction.
+    mutating func addSlow(_ call: DurableLogCall, at index: LogIndex) {
+        barrier = index
+        if call.request == .claim { epochBarrier = index }
+    }
+
     mutating func trackOtherEntries(_ write: RaftWrite) {
         let other = write.entries.last { entry in !uncommitted.contains { $0.position.index == entry.index } }
         lastOther = other?.index ?? lastOther
@@ -60,6 +74,7 @@ package struct DurableFastPath: Sendable {
     mutating func reset(through last: LogIndex) -> [UInt64] {
         defer {
             barrier = last
+            epochBarrier = last
             lastOther = last
             uncommitted = []
             latest = [:]

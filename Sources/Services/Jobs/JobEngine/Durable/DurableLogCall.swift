@@ -14,6 +14,7 @@ package struct DurableLogCall: Hashable, Sendable {
         case check = 3
         case page = 4
         case figures = 5
+        case checkRange = 6
     }
 
     package init(database: UInt8, _ request: DurableLogRequest) {
@@ -35,8 +36,10 @@ package struct DurableLogCall: Hashable, Sendable {
             writer.append(optional: append.seals) { $0.append($1) }
             for count in [append.size.keys, append.size.bytes] { writer.append(count: count) }
         case .check(let epoch, let last):
-            writer.append(Kind.check.rawValue)
-            for number in [epoch, last] { writer.append(number) }
+            writer.append((request.needsLatestProtocol ? Kind.checkRange : .check).rawValue)
+            writer.append(epoch)
+            writer.append(last.lowerBound)
+            if request.needsLatestProtocol { writer.append(last.upperBound) }
         case .page(let epoch, let lane, let from):
             writer.append(Kind.page.rawValue)
             writer.append(epoch)
@@ -49,7 +52,8 @@ package struct DurableLogCall: Hashable, Sendable {
     /// - Parameter isChange: whether the call came as a command. A change in a query would reach only one copy.
     init(reading reader: inout WireReader, isChange: Bool) throws(WireError) {
         database = try reader.number()
-        switch try reader.word(Kind.self) {
+        let kind = try reader.word(Kind.self)
+        switch kind {
         case .claim: request = .claim
         case .append:
             var append = DurableAppend(epoch: try reader.number(), number: try reader.number())
@@ -58,12 +62,21 @@ package struct DurableLogCall: Hashable, Sendable {
             append.seals = try reader.optionalNumber()
             append.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
             request = .append(append)
-        case .check: request = .check(epoch: try reader.number(), last: try reader.number())
+        case .check, .checkRange:
+            let epoch = try reader.number(UInt64.self)
+            let lowest = try reader.number(UInt64.self)
+            let highest = kind == .check ? lowest : try reader.number()
+            guard kind == .check || lowest < highest else { throw .invalid }
+            request = .check(epoch: epoch, last: lowest...highest)
         case .page: request = .page(epoch: try reader.number(), lane: try reader.word(), from: try reader.number())
         case .figures: request = .figures
         }
         guard request.isChange == isChange else { throw .invalid }
     }
+}
+
+extension JobQuery {
+    var isCheck: Bool { if case .durable(let call) = self { call.request.isCheck } else { false } }
 }
 
 extension JobPartitionID {

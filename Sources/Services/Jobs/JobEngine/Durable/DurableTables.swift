@@ -89,8 +89,7 @@ final class DurableTables {
             guard append.number != row.state.last else { break }
             guard append.number == row.state.last + 1 else { return nil }
             try store(append, in: call.database, &row)
-        case .check(let epoch, let last):
-            guard epoch == row.state.epoch, last == row.state.last else { return nil }
+        case .check: guard call.request.passes(in: row.state) else { return nil }
         case .page(let epoch, let lane, let from):
             guard epoch == row.state.epoch else { return nil }
             let last = lane == .base ? row.state.sealed : row.state.last

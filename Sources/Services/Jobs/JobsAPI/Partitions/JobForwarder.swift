@@ -64,6 +64,7 @@ final class JobForwarder {
     private let leases: WaitingLeases
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
+    private let speaksLatest: (NodeID) -> Bool
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
     /// The nodes that hold the cluster's jobs, if this node's jobs were started separately.
@@ -79,13 +80,15 @@ final class JobForwarder {
     private static let controlMax = 32 << 10
 
     init(
-        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void
+        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void,
+        speaksLatest: @escaping (NodeID) -> Bool
     ) {
         own = held.own.id
         loop = held.loop
         self.held = held
         self.leases = leases
         self.send = send
+        self.speaksLatest = speaksLatest
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
@@ -254,6 +257,9 @@ extension JobForwarder {
         guard let call = calls[number] else { return }
         if let refusal = refusal(of: call.work) { return end(number, at: node, with: refusal) }
         if node == own { return runHere(number, call) }
+        if case .query(.durable(let log)) = call.work, log.request.needsLatestProtocol, !readsNewMessages(node) {
+            return end(number, at: node, with: .answer(.refused(.upgradePending)))
+        }
         calls[number]?.copies += 1
 
         let bytes: [UInt8]
@@ -277,6 +283,11 @@ extension JobForwarder {
             return end(number, at: node, with: .full)
         }
         send([call.isInSeries ? PeerMessage(.jobs, bytes, to: node, over: .bulk) : Self.message(bytes, to: node)])
+    }
+
+    /// A node that is reached through another has no link to tell its version.
+    private func readsNewMessages(_ node: NodeID) -> Bool {
+        held.isUpgradeFinished == true || speaksLatest(node)
     }
 
     /// Nil unless a gate holds the work back.

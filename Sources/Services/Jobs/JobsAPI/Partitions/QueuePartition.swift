@@ -199,8 +199,12 @@ actor QueuePartition: LoopActor {
         if host.awaitsRestore, case .durable = command { return completion(.refused(.restoring)) }
 
         if let store = servingStore {
-            guard case .durable = command else { return store.submit(command, id: id, completion: completion) }
-            return store.submit(command, id: id, completion: addingDiskStatus(of: store, completion))
+            if case .durable = command {
+                return store.submit(command, id: id, completion: addingDiskStatus(of: store, completion))
+            }
+            store.submit(command, id: id, completion: completion)
+            guard let leases = host.leases, leases.hasWaiters else { return }
+            return store.guessReadyJobs(of: command, isAwaited: leases.wouldLeaseAtOnce)
         }
 
         guard case .unused = state else { return completion(nil) }
@@ -336,7 +340,7 @@ extension QueuePartition {
             case .send(_, let member) where hold?.maySend(to: member) == false:
                 handleLinkLost(member.id, isReset: false)
             case .send(let message, let member): host.send(message, of: id, to: member)
-            case .ready(let jobs): host.onReady(jobs)
+            case .ready(let jobs): host.leases?.wake(jobs)
             case .dropped(let jobs): report(jobs)
             case .jobsEnded(let ids): for answer in watchers.take(for: ids) { answer(.hasEnded) }
             case .changed:

@@ -67,6 +67,15 @@ final class WaitingLeases {
         for id in waiters.wake(ready) { checkPartsForJobs(id, in: 0) }
     }
 
+    var hasWaiters: Bool { !waits.isEmpty }
+
+    /// Whether `wake` would put a lease for these jobs into their log before it returns. A worker with several
+    /// partitions first asks the others, and one with several leaders is only told to come.
+    func wouldLeaseAtOnce(_ jobs: ReadyJobs) -> Bool {
+        guard let id = waiters.firstIdle(for: jobs), let call = waits[id]?.call else { return false }
+        return call.parts.count == 1 && !call.onlyWatches
+    }
+
     /// Answers "not the leader" to requests that wait on a partition that this node no longer leads
     /// (job rule: repeated leases).
     func dismissMisplaced() {

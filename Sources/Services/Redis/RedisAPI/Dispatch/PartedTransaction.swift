@@ -1,4 +1,5 @@
 import CacheEngine
+import Cluster
 import Host
 import Reactor
 import RedisCommands
@@ -94,7 +95,11 @@ final class PartedTransaction: @unchecked Sendable {
     ) {
         guard plan.joinsCache, part.partition == TransactionPlan.wholeCache else {
             let work = CommandWork(transaction: part.commands, watched: watched)
-            return executor.submit(part.partition, isRead: false, work, under: requestContext) { completion(Reply($0)) }
+            // In the cache, `isRead` would let a copy answer.
+            let isRead = part.partition.isDurable && !work.isChange && watched.isEmpty
+            return executor.submit(part.partition, isRead: isRead, work, under: requestContext) {
+                completion(Reply($0))
+            }
         }
         // A second node may have joined during an earlier round.
         guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }

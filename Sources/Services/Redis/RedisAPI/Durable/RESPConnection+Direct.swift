@@ -13,8 +13,8 @@ struct DirectRun {
 }
 
 // On a single node, a connection runs the commands of a durable database as it runs those of a cache, and encodes their
-// replies at once (durable rule: direct commands). While the log lacks any change, replies go into a *hold* of the
-// `ReplyOrder`.
+// replies at once (durable rule: direct commands). From the first command that is not clean on, replies go into a
+// *hold* of the `ReplyOrder`.
 extension RESPConnection {
     /// Nil unless the connection's durable database takes direct commands on this loop.
     @inline(__always)
@@ -36,15 +36,18 @@ extension RESPConnection {
         order.hasOnlyHolds && (order.holdCount == 0 || heldDatabase.number == mode.database.number)
     }
 
-    /// Keeps the next replies back until the log has all changes of this run.
     @inline(__always)
-    func hold() { if order.openHold == nil { beginHold() } }
+    func beginDirectCommand(at host: DurableHost) {
+        // A reply of another kind has closed the last hold.
+        if order.holdCount > 0, order.openHold == nil { submitHold() }
+        host.beginRequest()
+    }
 
+    /// Keeps this command's reply, and those behind it, back until the log has all changes of this run.
     @inline(__always)
-    func holdIfUnsettled(_ host: DurableHost) { if order.openHold == nil, !host.isSettled { beginHold() } }
+    func holdUnlessClean(_ host: DurableHost) { if !host.isClean, order.openHold == nil { beginHold() } }
 
     private func beginHold() {
-        submitHold()
         let buffer = connection.loop.takeOutput()
         let number = order.beginHold(in: buffer)
         direct?.hold = (number, buffer)
@@ -79,9 +82,10 @@ extension RESPConnection {
         else { return nil }
         guard mayRunBehindReplies else { return false }
 
+        beginDirectCommand(at: host)
         let reply = charged(host.write { replyInDatabase(command, arguments) }, of: command)
         recordCall(call, reply, arguments)
-        holdIfUnsettled(host)
+        holdUnlessClean(host)
         replyInTurn { $0.write(reply) }
         return true
     }
@@ -107,6 +111,7 @@ extension RESPConnection {
 
         let bound = sent.map { WholeDatabase.bind(executor.bind($0, session.caller), session.caller) }
         let transaction = Transaction(bound, watched: [], Requester(session), executor: executor)
+        beginDirectCommand(at: host)
         guard case .done(let replies, let charge) = host.write(transaction.runHere) else {
             preconditionFailure("no key was watched")
         }
@@ -114,7 +119,7 @@ extension RESPConnection {
         recordTransaction(sent, replies, times: transaction.times)
         recordCall(call, .ok, arguments)
         replyCharge.takeOver(charge)
-        holdIfUnsettled(host)
+        holdUnlessClean(host)
         replyInTurn { $0.write(.array(replies)) }
         return true
     }

@@ -4,6 +4,7 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Replication
 
 /// Commands that arrived together on one connection, for keys of one other loop. Each runs at its key's primary.
 /// Replies return to the connection's loop as they become ready, batched by turn.
@@ -15,6 +16,7 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
         let number: Int
         let partition: PartitionID
         let isRead: Bool
+        let readLine: ReadLine?
     }
 
     /// The replies that became ready in one turn.
@@ -37,6 +39,13 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
             write(output)
             parts.append((number, row, start, output.mark))
         }
+    }
+
+    /// The replies of consecutive direct commands for one database.
+    private struct DirectReplies {
+        let host: DurableHost
+        let replies: Replies
+        var areClean = true
     }
 
     /// Each loop keeps this many batches of one short command for reuse. Longer batches amortize their allocation.
@@ -62,9 +71,11 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
         readsCopies = connection.session.readsCopies
     }
 
-    func append(_ arguments: Arguments, index: Int, _ partition: PartitionID, isRead: Bool, number: Int) {
+    func append(
+        _ arguments: Arguments, index: Int, _ partition: PartitionID, isRead: Bool, readLine: ReadLine?, number: Int
+    ) {
         self.arguments.append(arguments)
-        items.append(Item(index: index, number: number, partition: partition, isRead: isRead))
+        items.append(Item(index: index, number: number, partition: partition, isRead: isRead, readLine: readLine))
     }
 
     /// Runs or forwards all commands. Called on the loop of their keys.
@@ -73,19 +84,24 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
         let coordinator = executor.coordinator
         let commandPool = executor.commandPool
         let arguments = arguments
-        var direct: (host: DurableHost, replies: Replies)?
-        defer { if let direct { hold(direct.replies, at: direct.host) } }
+        var direct: DirectReplies?
+        defer { if let direct { hold(direct) } }
         for (index, item) in items.enumerated() {
             if item.partition.isDurable, let host = coordinator.directHost(of: item.partition) {
-                if let other = direct, other.host !== host { hold(other.replies, at: other.host) }
-                if direct?.host !== host { direct = (host, spareReplies.take() ?? Replies()) }
+                if let other = direct, other.host !== host { hold(other) }
+                if direct?.host !== host {
+                    direct = DirectReplies(host: host, replies: spareReplies.take() ?? Replies())
+                }
+                host.beginRequest()
                 let reply = host.write { run(item, arguments[index], by: executor) }
+                if !host.isClean { direct?.areClean = false }
                 direct?.replies.append(item.number, row: item.index, reply, version)
                 continue
             }
             guard coordinator.mayRun(item.partition, isRead: item.isRead, isLocal: readsCopies) else {
                 commandPool.submit(
-                    item.partition, isRead: item.isRead, item.index, arguments[index], version, for: self, tag: index)
+                    item.partition, isRead: item.isRead, readLine: item.readLine, item.index, arguments[index],
+                    version, for: self, tag: index)
                 continue
             }
             let reply = run(item, arguments[index], by: executor)
@@ -101,8 +117,10 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
     }
 
     /// Returns the replies of direct commands once their log has stored all that they saw.
-    private func hold(_ replies: Replies, at host: DurableHost) {
-        host.whenStored(bytes: replies.output.copiedBytes) { [self] isStored in
+    private func hold(_ direct: DirectReplies) {
+        let replies = direct.replies
+        guard !direct.areClean else { return send(replies) }
+        direct.host.whenStored(bytes: replies.output.copiedBytes) { [self] isStored in
             guard !isStored, let connection else { return send(replies) }
             connection.connection.loop.executeHereOrThere { connection.connection.close() }
         }

@@ -74,12 +74,12 @@ extension RESPConnection {
     private func runDurableKeyCommand(_ plan: CommandPlan, _ index: Int, _ arguments: Arguments) -> Bool {
         guard let host = directHost() else { return batchOrSend(plan, index, table.commands[index], arguments) }
         guard mayRunBehindReplies else { return false }
+        beginDirectCommand(at: host)
         binder.withWords(arguments, keyAt: 1, in: mode.database) { bound in
             guard !plan.has(.readonly) else {
-                return runOnThisLoop(plan, index, bound[1], bound) { holdIfUnsettled(host) }
+                return runOnThisLoop(plan, index, bound[1], bound) { holdUnlessClean(host) }
             }
-            hold()
-            host.write { runOnThisLoop(plan, index, bound[1], bound) {} }
+            host.write { runOnThisLoop(plan, index, bound[1], bound) { holdUnlessClean(host) } }
         }
         return true
     }
@@ -122,22 +122,28 @@ extension RESPConnection {
         return true
     }
 
-    /// - Parameter willReply: called for a read, after any change that it makes by finding its key expired.
+    /// - Parameter willReply: called after the command has run and before its reply is written. It must not use the
+    ///   table, which may still be lending the entry.
     @inline(__always)
     private func runOnThisLoop(
         _ plan: CommandPlan, _ index: Int, _ key: Span<UInt8>, _ arguments: Arguments, willReply: () -> Void
     ) {
         if plan.kind == .get {
-            willReply()
-            guard !keyspace.withEntry(key, { entry in replyInTurn { $0.write(entry) } }) else { return }
+            let isHit = keyspace.withEntry(key) { entry in
+                willReply()
+                replyInTurn { $0.write(entry) }
+            }
+            guard !isHit else { return }
             willReply()
             replyInTurn { $0.null() }
         } else if plan.kind == .set, arguments.count == 3, !KeyEventSwitch.isOnAnywhere {
             do throws(CacheError) {
                 try keyspace.put(key, arguments.value(2))
+                willReply()
                 replyInTurn { $0.ok() }
             } catch {
                 server.statistics.countFailure(CommandError(error), of: index)
+                willReply()
                 replyInTurn { $0.error(CommandError(error).text) }
             }
         } else {

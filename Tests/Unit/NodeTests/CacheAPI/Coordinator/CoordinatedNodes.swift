@@ -216,7 +216,8 @@ final class BoardReplicas: ReplicaService {
     func certainty(of partition: PartitionID) -> ContentCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
-    func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
+    func beginRead(of partition: PartitionID) {}
+    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }
 

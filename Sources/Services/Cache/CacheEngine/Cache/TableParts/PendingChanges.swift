@@ -15,13 +15,19 @@ struct PendingChanges {
     private var stringEdits: [UInt64: StringEdit] = [:]
     /// Nil while there is no listener.
     private var departures: Departures?
+    /// How often `log` has been taken and cleared.
+    private(set) var takes: UInt64 = 0
+    let dirtyKeys = DirtyKeys()
 
     init(editsStringsAbove: Int) { self.editsStringsAbove = editsStringsAbove }
 
     // MARK: The log
 
     @inline(__always)
-    mutating func append(_ change: CacheChange) { log.append(change) }
+    mutating func append(_ change: CacheChange) {
+        log.append(change)
+        if change.partition.isDurable { dirtyKeys.noteChange(change, take: takes + 1) }
+    }
 
     /// The last write came from another node or a snapshot, so it need not be replicated.
     @inline(__always)
@@ -35,6 +41,7 @@ struct PendingChanges {
     @inline(__always)
     mutating func clear() {
         log.clear()
+        takes &+= 1
         if !stringEdits.isEmpty { stringEdits = [:] }
     }
 

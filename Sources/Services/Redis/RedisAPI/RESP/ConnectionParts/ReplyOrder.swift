@@ -20,8 +20,8 @@ struct ReplyOrder {
     /// True from the first reply that has to wait until a `release` leaves none. Stored, because every command checks
     /// it several times.
     private(set) var isPending = false
-    /// A write may be among the commands that await their replies.
-    private(set) var hasWrites = false
+    /// The number after that of the latest write which had to wait for its reply.
+    private var writesEnd = 0
     /// The commands that are under way. Those in `outages` have ended.
     private(set) var waitingCount = 0
     /// Errors whose slots still wait, because their wording depends on the other commands: see `holdsOutage`.
@@ -41,6 +41,9 @@ struct ReplyOrder {
     static let holdOverhead = 4 << 10
 
     var count: Int { slots.count }
+    /// A write may be among the commands that await their replies. This ends with that write's reply, because a
+    /// connection that many requests share is never idle.
+    var hasWrites: Bool { first < writesEnd }
     var hasOutages: Bool { !outages.isEmpty }
     /// Whether every earlier command has run.
     var hasOnlyHolds: Bool { waitingCount == holdCount }
@@ -74,9 +77,9 @@ struct ReplyOrder {
         fulfil(number, buffer, from: .start, to: buffer.mark)
     }
 
-    /// Returns whether it is the first write among the pending commands.
+    /// Call it before a write's `appendWaiting`. Returns whether it is the first write among the pending commands.
     mutating func noteWrite() -> Bool {
-        defer { hasWrites = true }
+        defer { writesEnd = first + slots.count + 1 }
         return !hasWrites
     }
 
@@ -132,8 +135,6 @@ struct ReplyOrder {
             first += 1
         }
         isPending = !slots.isEmpty
-        guard !isPending else { return }
-        held = nil
-        hasWrites = false
+        if !isPending { held = nil }
     }
 }
