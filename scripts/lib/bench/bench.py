@@ -22,6 +22,7 @@ import bench_page
 import bench_pauses
 import bench_push
 import bench_python
+import bench_rented
 import bench_resp
 import bench_sequences
 import bench_services
@@ -42,10 +43,10 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
            "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
            "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox,
-           "sequences": bench_sequences}
+           "sequences": bench_sequences, "rented": bench_rented}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails", "costs", "typescript", "operations", "outbox", "sequences"}
+               "tails", "costs", "typescript", "operations", "outbox", "sequences", "rented"}
 
 
 def page(name: str) -> str:

@@ -1,7 +1,8 @@
-"""A Django shop on PostgreSQL, for `scripts/soak outbox` and `scripts/bench outbox`. It is its own manage.py.
+"""A Django shop on PostgreSQL, for `scripts/soak outbox` and the benchmarks. It is its own manage.py.
 
     outbox_shop.py sell LAST        sells up to that number, together with other processes, and rolls back every tenth
     outbox_shop.py time COUNT       prints the processor time of a sale, in µs
+    outbox_shop.py stamp SECONDS    commits jobs for that long, and prints the monotonic time of each commit
     outbox_shop.py leave COUNT      leaves so many rows in the outbox, if TRIBE_URL is empty
     outbox_shop.py send             prints how many rows a relay sends in a second
     outbox_shop.py list             prints the numbers of the sales and those of the jobs
@@ -10,6 +11,7 @@
 import contextlib
 import json
 import os
+import random
 import sys
 import time
 
@@ -30,6 +32,9 @@ REMINDER_QUEUE = "reminders"
 REMINDER_COUNT = 7
 """Each is moved by many transactions, which lock its row."""
 SALES_PER_MOVE = 3
+STAMPS_MIN = 5
+STAMP_PAUSE = (0.008, 0.014)
+"""The shortest and the longest pause between two commits, in seconds."""
 
 
 class RolledBack(Exception):
@@ -93,6 +98,18 @@ def time_sales(count: int) -> None:
     print((time.process_time() - began) / count * 1e6)
 
 
+def stamp_commits(seconds: float) -> None:
+    stamps: list[float] = []
+    end = time.monotonic() + seconds
+    while len(stamps) < STAMPS_MIN or time.monotonic() < end:
+        time.sleep(random.uniform(*STAMP_PAUSE))
+        with transaction.atomic():
+            # Callbacks run in order, so this one runs before the outbox sends the job.
+            transaction.on_commit(lambda: stamps.append(time.monotonic()))
+            enqueue_on_commit(confirm.prepare(len(stamps)))
+    print(*stamps)
+
+
 def leave_rows(count: int) -> None:
     with transaction.atomic():
         for number in range(count):
@@ -141,6 +158,8 @@ def main() -> None:
             sell_until(int(last))
         case ["time", count]:
             time_sales(int(count))
+        case ["stamp", seconds]:
+            stamp_commits(float(seconds))
         case ["leave", count]:
             leave_rows(int(count))
         case ["send"]:
