@@ -164,7 +164,7 @@ def test_commands_that_arrive_one_by_one_take_bounded_memory_too(tmp_path):
             send(clients[0], [("SETNX", "unstored", 1)])
             for _ in range(500):
                 for client in clients:
-                    send(client, [("GET", "other")])
+                    send(client, [("GET", "unstored")])
                 cache.call("PING")
             assert node.resident_bytes() - before < 48 << 20
 
