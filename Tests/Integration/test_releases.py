@@ -56,6 +56,24 @@ def test_data_directories_open(file, expected, started):
         expect_answers(cluster, {path: answer for path, answer in expected["answers"].items() if "/v1/cache/" in path})
 
 
+@pytest.mark.parametrize("file", [RELEASES / "0.12.0/data.tar.xz"], ids=["0.12.0"])
+def test_a_cluster_with_gate_15_edits_jobs_and_stays_unfinished_until_it_is_told(file, expected, started):
+    """Each start writes the keys of the moves' gates again, which must not open gate 16."""
+    with started(3, SETTINGS | expected.get("settings", {}), file) as cluster:
+        first = cluster["n1"]
+        for restart in ("stop", "kill"):
+            expect_edits_and_fences(first, f"before-{restart}")
+            restart_all(cluster, restart)
+            expect_finished_moves(cluster)
+            wait_until(lambda: all(map(asks_for_finish, cluster.nodes)), "all nodes ask for the finish", 20, 0.1)
+
+        run(first, "upgrade", "finish", "--yes")
+        wait_until(lambda: not any(map(asks_for_finish, cluster.nodes)), "all nodes know of the finish", 20, 0.1)
+        restart_all(cluster, "kill")
+        expect_finished_upgrade(cluster)
+        expect_edits_and_fences(first, "finished")
+
+
 @each_release_with("backup.xz")
 def test_a_backup_is_restored(file, expected, started, tmp_path):
     backup = tmp_path / "backup"
@@ -212,11 +230,32 @@ def expect_upgrade_to_finish(cluster):
     cluster.wait_until_settled()
 
 
-def expect_finished_upgrade(cluster):
+def restart_all(cluster, how: str):
+    for node in cluster.nodes:
+        getattr(node, how)()
+    cluster.start()
+
+
+def expect_edits_and_fences(node, queue: str):
+    """Both need job tables 12."""
+    job = {"type": "t", "queue": queue, "tags": ["shop"]}
+    old = ask(node, "POST", "/v1/jobs", job)["id"]
+    assert ask(node, "POST", f"/v1/jobs/{old}/edit", {"payload": 2})["edits"] == 1
+    cancellation = f"/v1/jobs/cancel?queue={queue}&tag=shop&once=k"
+    assert ask(node, "POST", cancellation, {})["jobs"] == 1
+    ask(node, "POST", "/v1/jobs", job)
+    assert ask(node, "POST", cancellation, {})["jobs"] == 0
+
+
+def expect_finished_moves(cluster):
     def has_moved(node) -> bool:
         return [database for database in range(23) if is_durable(node, database)] == list(range(16))
 
     wait_until(lambda: all(map(has_moved, cluster.nodes)), "0 to 15 are durable, and 16 to 22 are caches", 20, 0.1)
+
+
+def expect_finished_upgrade(cluster):
+    expect_finished_moves(cluster)
     for node in cluster.nodes:
         assert "notes" not in node.get("/v1/cluster/status")
 
