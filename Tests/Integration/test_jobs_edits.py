@@ -198,7 +198,7 @@ def test_an_edit_outlasts_a_failover_a_backup_and_a_restore(tmp_path):
             assert steps(node, booking)[1] == ("commission", 520)
 
 
-def test_before_the_finish_an_edit_waits_and_a_release_loses_only_its_reason():
+def test_before_the_finish_an_edit_waits_and_a_release_keeps_its_reason():
     with upgraded(1) as cluster, Connection(cluster["n1"].port) as client:
         wait_until_all_is_well(cluster["n1"])
         booking = waiting_booking(client, "bookings")
@@ -207,7 +207,7 @@ def test_before_the_finish_an_edit_waits_and_a_release_loses_only_its_reason():
         expect_problem(post_json(client, "/v1/jobs/cancel?queue=bookings&tag=booking:7&once=k", {}), 503)
         mail = enqueue(client, "mail")
         assert settle(client, lease(client, "mail")[0], "release", retryIn="1m", reason="open").status == 200
-        assert "waitsFor" not in look(client, mail) and "error" not in look(client, mail)["attempts"][0]
+        assert look(client, mail)["attempts"][0]["error"]["message"] == "open"
 
         finish(cluster["n1"])
         wait_until(lambda: edit(client, booking, payload=1).status == 200, "the tables are raised")
