@@ -36,6 +36,8 @@ final class CleanReadTests {
         primary.core.holdCleanRead({ [self] in answers.append(name) }, bytes: bytes)
     }
 
+    private func nextCheck() -> DurableLogRequest? { primary.core.nextCheck() }
+
     private func answer(_ check: DurableLogRequest, with reply: DurableLogReply? = nil) throws {
         primary.core.handleCheckReply(to: check, reply ?? log.perform(check).map { .answer($0) } ?? .refused)
         for (reply, copies) in primary.core.takeEnded() where copies != nil { reply() }
@@ -131,7 +133,7 @@ final class CleanReadTests {
         try write(0)
         let (_, append) = try #require(primary.nextCall())
         read("read")
-        let check = try #require(primary.core.nextCheck())
+        let check = try #require(nextCheck())
         if hasCommitted { _ = log.perform(append) }
         try answer(check)
         #expect(answers == ["read"])
@@ -139,13 +141,13 @@ final class CleanReadTests {
 
     @Test func aCheckServesOnlyTheReadsBeforeIt() throws {
         read("first")
-        let check = try #require(primary.core.nextCheck())
+        let check = try #require(nextCheck())
         read("second")
-        #expect(primary.core.nextCheck() == nil && !check.needsLatestProtocol)
+        #expect(nextCheck() == nil && !check.needsLatestProtocol)
         try answer(check)
         #expect(answers == ["first"])
-        try answer(try #require(primary.core.nextCheck()))
-        #expect(answers == ["first", "second"] && primary.core.nextCheck() == nil)
+        try answer(try #require(nextCheck()))
+        #expect(answers == ["first", "second"] && nextCheck() == nil)
     }
 
     @Test func anAppendServesOnlyTheReadsBeforeIt() throws {
@@ -160,8 +162,8 @@ final class CleanReadTests {
     @Test(arguments: [DurableLogReply.refused, .timedOut])
     func afterAFailedCheckTheNextCallDecides(reply: DurableLogReply) throws {
         read("read")
-        try answer(try #require(primary.core.nextCheck()), with: reply)
-        #expect(answers.isEmpty && primary.core.nextCheck() == nil)
+        try answer(try #require(nextCheck()), with: reply)
+        #expect(answers.isEmpty && nextCheck() == nil)
         primary.step(log)
         #expect(answers == ["read"])
     }
@@ -169,7 +171,7 @@ final class CleanReadTests {
     @Test func aFormerPrimaryAnswersNoCleanRead() throws {
         _ = log.perform(.claim)
         read("read")
-        try answer(try #require(primary.core.nextCheck()))
+        try answer(try #require(nextCheck()))
         let (ticket, request) = try #require(primary.nextCall())
         #expect(log.perform(request) == nil)
         primary.core.handleLogReply(ticket, .refused, &primary.harness.table, at: Moment(monotonic: 0, wall: 0))
@@ -178,14 +180,14 @@ final class CleanReadTests {
 
     @Test func aCheckOfAnEarlierEpochReleasesNothing() throws {
         read("old")
-        let check = try #require(primary.core.nextCheck())
+        let check = try #require(nextCheck())
         let passed = try #require(log.perform(check))
         try write(0)
         primary.answered(try #require(primary.nextCall()).ticket, nil)
         try primary.load(log)
 
         read("new")
-        #expect(primary.core.nextCheck() != nil)
+        #expect(nextCheck() != nil)
         try answer(check, with: .answer(passed))
         #expect(answers.isEmpty)
     }
@@ -193,7 +195,7 @@ final class CleanReadTests {
     @Test func cleanReadsCountTowardsTheBacklog() throws {
         read("read", bytes: DurableLimits().backlogBytesMax)
         #expect(!primary.core.takesRequests && !primary.core.hasUnstoredChanges)
-        try answer(try #require(primary.core.nextCheck()))
+        try answer(try #require(nextCheck()))
         #expect(primary.core.takesRequests)
     }
 
@@ -201,7 +203,7 @@ final class CleanReadTests {
         primary.core.isAlone = true
         try write(0)
         read("read")
-        #expect(primary.core.nextCheck() == nil && primary.core.takeEnded().map(\.copies) == [1])
+        #expect(nextCheck() == nil && primary.core.takeEnded().map(\.copies) == [1])
     }
 
     private struct NoTags: TagLookup {

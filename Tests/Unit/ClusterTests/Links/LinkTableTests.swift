@@ -43,7 +43,7 @@ struct LinkTableTests {
     /// Returns the versions that the table offers, or nil if it refuses the peer.
     @discardableResult
     private func greet(_ table: inout LinkTable, as id: NodeID, _ number: UInt64, _ versions: ClosedRange<UInt16>)
-        -> ClosedRange<UInt16>?
+        -> UInt16?
     {
         var random = SeededRandom(seed: 1)
         let moment = Moment(monotonic: 1_000, wall: 1_000)
@@ -52,7 +52,7 @@ struct LinkTableTests {
             round: UInt32(number), roster: table.roster.version)
         _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: id), at: moment, using: &random)
         _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
-        return table.version(of: id) == nil ? nil : table.versions
+        return table.version(of: id)
     }
 
     private func makeTable() -> LinkTable {
@@ -61,9 +61,9 @@ struct LinkTableTests {
 
     @Test func aNodeWorksBesideThePreviousReleaseAndRefusesEarlierOnes() {
         var table = makeTable()
-        #expect(greet(&table, as: b, 2, 16...17) == 15...16 && table.version(of: b) == 16)
+        #expect(greet(&table, as: b, 2, 16...17) == 16)
         #expect(greet(&table, as: c, 4, 4...14) == nil && table.incompatiblePeers == [c])
-        #expect(greet(&table, as: c, 6, 4...15) == 15...16 && table.version(of: c) == 15)
+        #expect(greet(&table, as: c, 6, 4...15) == 15)
     }
 
     @Test func anOpenGateRefusesOlderPeers() {
@@ -71,7 +71,7 @@ struct LinkTableTests {
         greet(&table, as: b, 2, 4...15)
         table.versionRequired = 16
         #expect(table.outdatedPeers == [b])
-        #expect(greet(&table, as: c, 4, 4...15) == nil && greet(&table, as: c, 6, 15...16) == 15...16)
+        #expect(greet(&table, as: c, 4, 4...15) == nil && greet(&table, as: c, 6, 15...16) == 16)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -204,15 +204,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...14, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...14, .control, nil, .wrongCluster),
+            ("x", "test", 4...15, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...15, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 16...17, .control, nil, .version),
-            ("a", "test", 4...14, .bulk, nil, .noControl),
-            ("a", "test", 4...14, .control, "c", .wrongIdentity),
+            ("a", "test", 17...18, .control, nil, .version),
+            ("a", "test", 4...15, .bulk, nil, .noControl),
+            ("a", "test", 4...15, .control, "c", .wrongIdentity),
             ("a", "test", 4...9, .control, nil, .version),
-            ("a", "test", 4...13, .control, nil, .version),
-            ("b", "test", 4...14, .control, nil, .wrongIdentity),
+            ("a", "test", 4...14, .control, nil, .version),
+            ("b", "test", 4...15, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,

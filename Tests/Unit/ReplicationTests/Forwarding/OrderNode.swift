@@ -150,7 +150,7 @@ final class OrderNode: ForwarderBench {
             store.cachedReplies[id] = outcome
             store.latest[sender] = max(store.latest[sender], name)
         }
-        confirm(partition, bytes: 0, token: token)
+        confirm(partition, bytes: 0, mayOvertake: false, token: token)
         return 0
     }
 

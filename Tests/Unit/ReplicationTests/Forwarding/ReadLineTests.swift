@@ -8,7 +8,8 @@ import Testing
 struct ReadLineTests {
     private let bench = ForwarderBench()
     private let database = DatabaseID.durableZero.partition!
-    private let (a, b) = (ForwarderBench.a, ForwarderBench.b)
+    private let a = ForwarderBench.a
+    private let b = ForwarderBench.b
     private let done = ForwarderBench.done
 
     /// Three reads of one client are at `a`.

@@ -49,13 +49,13 @@ struct ReplyOrderTests {
         #expect(output.remaining == 7 && order.waitingCount == 0 && !order.hasOutages && !order.isPending)
     }
 
-    @Test mutating func aWriteCountsUntilNoReplyIsPending() {
-        let numbers = [order.appendWaiting(), order.appendWaiting()]
-        let areFirst = [order.noteWrite(), order.noteWrite()]
-        fulfil(numbers[0], bytes: 1)
-        #expect(areFirst == [true, false] && order.hasWrites)
-        fulfil(numbers[1], bytes: 1)
-        #expect(!order.hasWrites)
+    @Test mutating func aWriteCountsUntilItsOwnReplyHasLeft() {
+        let writes = (0..<2).map { _ in (isFirst: order.noteWrite(), number: order.appendWaiting()) }
+        _ = order.appendWaiting()
+        fulfil(writes[0].number, bytes: 1)
+        #expect(writes.map(\.isFirst) == [true, false] && order.hasWrites)
+        fulfil(writes[1].number, bytes: 1)
+        #expect(!order.hasWrites && order.isPending)
     }
 
     @Test mutating func aFullBufferIsReplaced() {
