@@ -265,6 +265,19 @@ package final class DataDirectory: Sendable {
         try HostFile.replace("\(folder)/\(move.name)", with: record.line)
     }
 
+    private var finishFile: String { "\(folder)/finished-\(UpgradeGate.finish.rawValue)" }
+
+    /// The id of the jobs' manifest under which this node has seen the upgrade finished, if any. Blocking.
+    var finishedManifestID: UInt64? {
+        let bytes = try? HostFile.contents(of: finishFile, bytesMax: Self.sectorBytes)
+        return bytes.flatMap { UInt64(String(decoding: $0.dropLast(), as: UTF8.self)) }
+    }
+
+    /// Blocking.
+    func noteFinish(ofManifest id: UInt64) throws(HostFile.Failure) {
+        try HostFile.replace(finishFile, with: Array("\(id)\n".utf8))
+    }
+
     /// Only the release that wrote old data reads this file, after a step back. Without it, that would serve databases
     /// 8 to 15 from memory. With 3 it serves their logs, and with 1 it waits for its peers. Blocking.
     package func noteDurableDatabases(areSwitched: Bool = true) throws(HostFile.Failure) {

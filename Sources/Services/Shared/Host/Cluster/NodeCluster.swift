@@ -16,6 +16,7 @@ package final class NodeCluster: @unchecked Sendable {
     let logger: Logger
     package let registry: NodeRegistry
     private let dataDirectory: DataDirectory?
+    package private(set) var finishKeeper: FinishKeeper?
     /// Nil if this node has no peer port.
     private(set) var shell: ClusterShell?
     private var links: PeerLinks?
@@ -46,6 +47,7 @@ package final class NodeCluster: @unchecked Sendable {
         self.logger = logger
         registry = NodeRegistry(node, dataDirectory, logger: logger)
         view = node.clusterAtStart
+        finishKeeper = FinishKeeper(self, dataDirectory)
     }
 
     // MARK: Life
