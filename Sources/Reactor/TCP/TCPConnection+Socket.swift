@@ -6,8 +6,9 @@ extension TCPConnection {
         unsafe tribe_keep_alive(handle, seconds, max(1, seconds / 3), 3)
     }
 
-    /// Whether the peer has closed the connection. No event reports that while reading is paused.
-    package var hasPeerEnded: Bool { unsafe tribe_has_peer_ended(handle) != 0 }
+    /// Whether the peer has closed the connection with this `descriptor`. No event reports that while reading is
+    /// paused. Any thread may ask, but the answer means nothing once this end has closed too.
+    package static func hasPeerEnded(descriptor: Int32) -> Bool { tribe_has_peer_ended(descriptor) != 0 }
 
     /// Whether the socket or the TLS layer holds bytes that the handler has not seen. It costs a system call.
     package var hasUnreadInput: Bool { unsafe tribe_unread(handle) > 0 || layer?.engine.hasUnreadInput == true }

@@ -11,6 +11,8 @@ package struct ClusterSnapshot: Sendable {
     /// The number of each member's control link, which changes after each break; see `ClusterCore.linkNumber`.
     package let links: [NodeID: UInt64]
     /// The conditions that need attention, each with a message for the operator.
+    /// The version of the peer protocol on each of `links`.
+    private let linkVersions: [NodeID: UInt16]
     package let conditions: [(ClusterCondition, String)]
     /// Members whose clocks disagree with most others.
     package let clocksAstray: [NodeID]
@@ -23,7 +25,7 @@ package struct ClusterSnapshot: Sendable {
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
-        links: [NodeID: UInt64] = [:], conditions: [(ClusterCondition, String)],
+        links: [NodeID: UInt64] = [:], linkVersions: [NodeID: UInt16] = [:], conditions: [(ClusterCondition, String)],
         clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
         isJoined: Bool, isUnknownToMember: Bool = false
     ) {
@@ -33,6 +35,7 @@ package struct ClusterSnapshot: Sendable {
         self.departing = departing
         self.placement = placement
         self.links = links
+        self.linkVersions = linkVersions
         self.conditions = conditions
         self.clocksAstray = clocksAstray
         self.clockOrigins = clockOrigins
@@ -41,6 +44,9 @@ package struct ClusterSnapshot: Sendable {
     }
 
     package subscript(_ id: NodeID) -> Member? { members.first { $0.id == id } }
+
+    /// Whether the node is linked, and can read the messages that are new in this release.
+    package func speaksLatest(_ id: NodeID) -> Bool { linkVersions[id] == Hello.versionsSpoken.upperBound }
 
     /// This node is outside the cluster: peers refuse it because it is not in their roster, and none accepts it.
     package var isUnauthenticated: Bool { links.isEmpty && conditions.contains { $0.0 == .rosterWithoutNode } }
@@ -52,7 +58,7 @@ package struct ClusterSnapshot: Sendable {
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
-            conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
+            linkVersions: linkVersions, conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
             isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }
 }
@@ -70,9 +76,10 @@ extension ClusterCore {
 
     package var snapshot: ClusterSnapshot {
         let links = (members + departing).compactMap { member in linkNumber(of: member).map { (member.id, $0) } }
+        let versions = links.compactMap { id, _ in self.links.version(of: id).map { (id, $0) } }
         return ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement,
-            links: Dictionary(uniqueKeysWithValues: links),
+            links: Dictionary(uniqueKeysWithValues: links), linkVersions: Dictionary(uniqueKeysWithValues: versions),
             conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
             clockOrigins: clockOrigins, isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }

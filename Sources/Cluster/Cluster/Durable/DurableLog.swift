@@ -7,6 +7,9 @@ package protocol DurableLog: Sendable {
     func call(
         _ database: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
         completion: @escaping @Sendable (DurableLogReply) -> Void)
+
+    /// The bytes of disk that one database's tail should take at most, so that a short disk keeps room for its keys.
+    var tailRoom: Int { get }
 }
 
 package enum DurableLogReply: Hashable, Sendable {

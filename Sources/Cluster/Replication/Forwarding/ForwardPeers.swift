@@ -5,10 +5,13 @@ package struct ForwardPeers: Equatable, Sendable {
     package struct Peer: Equatable, Sendable {
         package let id: NodeID
         package let isSuspect: Bool
+        /// See `ClusterSnapshot.speaksLatest`.
+        let speaksLatest: Bool
 
-        package init(_ id: NodeID, isSuspect: Bool = false) {
+        package init(_ id: NodeID, isSuspect: Bool = false, speaksLatest: Bool = true) {
             self.id = id
             self.isSuspect = isSuspect
+            self.speaksLatest = speaksLatest
         }
     }
 
@@ -24,7 +27,9 @@ package struct ForwardPeers: Equatable, Sendable {
 
     package init(_ snapshot: ClusterSnapshot) {
         let present = (snapshot.members + snapshot.departing).filter { $0.isPresent && snapshot.links[$0.id] != nil }
-        linked = present.map { Peer($0.id, isSuspect: $0.state == .suspect) }
+        linked = present.map {
+            Peer($0.id, isSuspect: $0.state == .suspect, speaksLatest: snapshot.speaksLatest($0.id))
+        }
         absent = snapshot.members.filter { !$0.isPresent }.map(\.id)
     }
 

@@ -34,8 +34,8 @@ package struct RequestHead: Hashable, Sendable {
     package let partition: PartitionID
     /// Assigned by the node that took the request from its client. Retries keep the same id (cache rule: retries).
     package let id: WriteID
-    /// When that node took the request.
-    package let issuedAt: WallTime
+    /// When that node took the request, or last renewed one that had run nowhere (durable rule: silence).
+    package var issuedAt: WallTime
     /// When that node stops trying, by its clock (cache rule: deadlines). Without `patience`, it stops waiting then
     /// too.
     package var deadline: WallTime
@@ -140,4 +140,7 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case noMajority = 8
     /// The newest entries may be on absent nodes (cache rule: hidden entries). Nothing was done.
     case copiesMissing = 9
+    /// The durable database's log has stopped storing, so no change begins (durable rule: silence). Nothing was done,
+    /// and the sender should wait. The previous release gets `early`.
+    case logSilent = 10
 }

@@ -12,6 +12,8 @@ extension Forwarder {
     /// Ignores an answer that is no longer awaited, or that comes from the wrong peer.
     func handleAnswer(_ number: ForwardNumber, _ result: ForwardResult, by peer: NodeID) {
         guard let request = slots[number], request.state == .sent(to: peer) else { return }
+        // A peer that answers may have kept the request for a sync or its backlog, which are no outage.
+        request.sentAt = max(request.sentAt, now - Limits.parkTime)
         handleResult(request, result)
     }
 
@@ -25,6 +27,7 @@ extension Forwarder {
         case .early:
             request.tries -= 1
             parkAndRetry(request)
+        case .refused(.logSilent): handleSilence(of: request)
         case .refused(let refusal): finish(request, ending(of: request, refusedFor: refusal))
         case .done(var outcome):
             if let line = request.readLine {
@@ -32,6 +35,7 @@ extension Forwarder {
                 move(request, to: .answered)
                 return advance(line)
             }
+            if !silences.isEmpty, request.traits.isChange { endSilence(of: request.head.partition) }
             outcome.wasTriedBefore = request.traits.isChange && request.wasTriedBefore
             finish(request, .answered(.done(outcome)))
         }
@@ -41,7 +45,7 @@ extension Forwarder {
     private func ending(of request: Request, refusedFor refusal: ForwardRefusal) -> Ending {
         let mayStand = request.wasTriedBefore && request.mayChange
         return switch refusal {
-        case .late: .unanswered(mayStand: mayStand)
+        case .late, .logSilent: .unanswered(mayStand: mayStand)
         case .full: request.wasTriedBefore ? .unanswered(mayStand: mayStand) : .answered(.refused(refusal))
         case .noMajority, .unreadable: mayStand ? .unanswered(mayStand: true) : .answered(.refused(refusal))
         case .copiesMissing: mayStand ? .unanswered(mayStand: true) : .copiesMissing(peers.absent)
@@ -73,12 +77,15 @@ extension Forwarder {
         }
 
         // These answers promise that nothing was done, which is untrue if the request ran before an unload.
-        if request.wasUnloaded, [.early, .refused(.late), .refused(.full)].contains(result) { return .reroute }
+        if request.wasUnloaded, [.early, .refused(.late), .refused(.full), .refused(.logSilent)].contains(result) {
+            return .reroute
+        }
         // Its client must not be told that a request which has only waited here may have taken effect.
         return !request.hasBegun && request.head.partition.isDurable && result == .reroute ? .early : result
     }
 
     func answer(_ number: ForwardNumber, _ result: ForwardResult, to peer: NodeID) {
-        post(to: peer) { ForwardCodec.write(number, result, to: &$0) }
+        let isUnknownThere = if case .refused(.logSilent) = result { peers[peer]?.speaksLatest != true } else { false }
+        post(to: peer) { ForwardCodec.write(number, isUnknownThere ? .early : result, to: &$0) }
     }
 }

@@ -9,6 +9,8 @@ extension Forwarder {
         var requests: Deque<Request> = []
         /// When to dispatch the first request again. `.never` if no retry is scheduled.
         var retryAt = MonotonicTime.never
+        /// Since when its first request has waited for a primary, a load or a silent log.
+        var outageSince = MonotonicTime.never
 
         /// Uses a binary search, since thousands may come back in front of thousands.
         mutating func insert(_ request: Request) {
@@ -50,6 +52,7 @@ extension Forwarder {
 
     func park(_ request: Request) {
         guard request.state != .parked else { return }
+        if case .sent = request.state { request.outageSince = min(request.outageSince, request.sentAt) }
         move(request, to: .parked)
         request.parkedAt = now
         request.arrival = request.arrival ?? replicas.inputMoment
@@ -78,7 +81,7 @@ extension Forwarder {
     func resume(_ partition: PartitionID) {
         while let request = parked[partition]?.requests.first {
             if wasGivenUp(request) { finish(request, .stale) } else { dispatch(request) }
-            if request.state == .parked { break }
+            if request.state == .parked { return resumePastSilence(partition) }
         }
     }
 
@@ -116,17 +119,26 @@ extension Forwarder {
     }
 
     /// Whether a request has passed its deadline, or is a peer's and has been parked too long. A primary keeps requests
-    /// that wait for its lease, a load or `records`, because later ones would overtake any that it handed back.
+    /// that wait for its lease, its backlog or `records`, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
         guard now < request.deadline else { return request.state != .answered && !awaitsFate(request) }
         guard !request.isOwn, request.state == .parked else { return false }
         let time = now.since(request.parkedAt)
         guard time >= Limits.parkTime else { return time >= Limits.retryTime && isStranded(request) }
         let partition = request.head.partition
-        guard !partition.isDurable else { return replicas.route(partition.home, isRead: false, hops: 0) != .execute }
+        guard !partition.isDurable else {
+            return replicas.route(partition.home, isRead: false, hops: 0) != .execute || awaitsLoadUnrun(request)
+        }
         guard route(request) == .execute else { return true }
         return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
             && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
+    }
+
+    /// Such a request goes back, because only its client's node can see that client hang up. The previous release
+    /// does not look, and has no `ReadLine` to put its reads in order again.
+    private func awaitsLoadUnrun(_ request: Request) -> Bool {
+        !request.hasBegun && replicas.durableAccess(of: request.head.partition) == .unserved
+            && request.origin.flatMap { peers[$0.peer] }?.speaksLatest == true
     }
 
     /// Whether a request is past its deadline only because its try waits for the log (durable rule: patience). A pop

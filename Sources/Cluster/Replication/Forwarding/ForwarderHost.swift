@@ -111,6 +111,9 @@ package protocol ReplicaService: AnyObject {
     /// entries that each follower of a cache partition gets, and zero for a durable one.
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int
 
+    /// Whether this node serves the durable database.
+    func durableAccess(of partition: PartitionID) -> DurableAccess
+
     /// Call it just before a read of a durable database runs, so that `confirm` knows which keys it has seen.
     func beginRead(of partition: PartitionID)
 
@@ -172,6 +175,14 @@ package protocol ReplicaService: AnyObject {
     func wantStructures(in partition: PartitionID)
 
     var observer: (any ReplicaObserver)? { get set }
+}
+
+package enum DurableAccess: Sendable {
+    /// Another node serves the database, or this one has yet to load it or to finish a flush.
+    case unserved
+    case served
+    /// It is served, but no change may begin (durable rule: silence).
+    case silent
 }
 
 /// Receives events from the replicas, never from within a call to them.

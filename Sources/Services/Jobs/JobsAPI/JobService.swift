@@ -24,6 +24,8 @@ package actor JobService: NodeService {
     /// Pending lease requests, by ticket.
     private var searches: [UInt64: WorkerSearch] = [:]
     let latestTicket = Atomic<UInt64>(0)
+    /// A copy of `HeldPartitions.logShare`, for the loops of durable databases.
+    let logShare = Atomic<Int>(.max)
     /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
     package nonisolated let developmentKeys: PushKeys?
     /// The version of the roster whose ports were last given to the `AddressGuard`.
@@ -58,11 +60,12 @@ package actor JobService: NodeService {
         let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
-        let calls = JobForwarder(held, leases, send: peers.send) { [unowned cluster] in cluster.speaksLatest($0) }
+        let calls = JobForwarder(held, leases, send: peers.send)
 
         held.leases = leases
         held.onReconcile = { [unowned self] in
             parts?.applyPartitionViews()
+            logShare.store(parts?.partitions.logShare ?? .max, ordering: .relaxed)
             forgetRenameOnceConfirmed()
             reconcileDirectory()
         }

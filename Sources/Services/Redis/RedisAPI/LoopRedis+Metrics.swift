@@ -30,6 +30,10 @@ extension LoopRedis {
         return [
             gauge(MetricName.respConnections, "Open connections of the Redis protocol by loop.", resp.clients.count),
             commands, errors,
+            MetricFamily(
+                "tribe_resp_unknown_pops_total", .counter,
+                "Tries of blocking commands that were repeated although they may have taken an item.",
+                waits.unknownOutcomes),
         ]
     }
 

@@ -167,6 +167,7 @@ extension CacheNode: ReplicaService {
     }
 
     func commitDrops() {}
+    func durableAccess(of partition: PartitionID) -> DurableAccess { .served }
     func beginRead(of partition: PartitionID) {}
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 

@@ -71,6 +71,30 @@ final class DirectCommandTests {
         #expect(writer.isCompacting == isCompacted)
     }
 
+    @Test func aShortDiskHasAYoungTailCompacted() {
+        var writer = DurableWriter(testDatabase, stored: (base: 100, tail: 9 << 20), DurableLimits())
+        _ = writer.nextAppend(after: DurableLogState(), primary.harness.table, tailRoom: 8 << 20, now: .zero)
+        #expect(writer.isCompacting)
+    }
+
+    /// Durable rule: silence.
+    @Test func aLogIsSilentAfterASecondWithoutAnAppend() throws {
+        primary.time += 60_000
+        let (look, check) = try #require(primary.nextCall())
+        #expect(!primary.core.isLogSilent(now: primary.time + 5_000), "a check does not count")
+        primary.answered(look, log.perform(check))
+
+        for _ in 0..<5 {
+            try write(0)
+            let (ticket, request) = try #require(primary.nextCall())
+            try write(1)
+            #expect(!primary.core.isLogSilent(now: primary.time + 999))
+            #expect(primary.core.isLogSilent(now: primary.time + 1_000))
+            primary.time += 600
+            primary.answered(ticket, log.perform(request))
+        }
+    }
+
     @Test func aLongTailIsCompactedAtOnce() {
         var writer = DurableWriter(testDatabase, stored: (base: 100, tail: 65 << 20), DurableLimits())
         _ = writer.nextAppend(after: DurableLogState(), primary.harness.table, now: .zero)

@@ -53,6 +53,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var ignoresPredecessors = false
     var fitsLine = false
     var readLine: ReadLine?
+    var client: ClientPresence?
+    var durableAccess = DurableAccess.served
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
     var now: MonotonicTime = 1_000
     /// The wall clock minus `now`.
@@ -102,7 +104,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
             count, WorkTraits(isChange: isChange, byteCount: bytes, orderedKey: key, fitsLine: fitsLine), self)
         guard hops > 0 else {
             forwarder.submit(
-                partition, isRead: isRead, acks: acks, time: time, isPatient: isPatient, readLine: readLine, work)
+                partition, isRead: isRead, acks: acks, time: time, isPatient: isPatient, client: client,
+                readLine: readLine, work)
             return events()
         }
         arriving = work
@@ -232,6 +235,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     func certainty(of partition: PartitionID) -> ContentCertainty { certainty }
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
+    func durableAccess(of partition: PartitionID) -> DurableAccess { durableAccess }
     func beginRead(of partition: PartitionID) {}
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
     func holdsReadLease(_ partition: PartitionID) -> Bool { false }

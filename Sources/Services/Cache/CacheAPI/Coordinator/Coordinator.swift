@@ -77,7 +77,7 @@ package final class Coordinator: @unchecked Sendable {
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
         _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: Interval, isPatient: Bool = false,
-        readLine: ReadLine? = nil, _ work: any CoordinatedWork,
+        client: ClientPresence? = nil, readLine: ReadLine? = nil, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
         if usesLease, hasOthers, mayRead(partition) {
@@ -85,7 +85,7 @@ package final class Coordinator: @unchecked Sendable {
             return completion(.answered(.done(WorkOutcome(bytes: outcome))))
         }
         forwarder.submit(
-            partition, isRead: isRead, time: time, isPatient: isPatient, readLine: readLine,
+            partition, isRead: isRead, time: time, isPatient: isPatient, client: client, readLine: readLine,
             PlainWork(work, in: partition, on: self, completion: completion))
     }
 

@@ -160,7 +160,8 @@ extension Problem {
         case .unanswered(mayStand: true):
             self.init(
                 .deadline, "The primary of this key did not answer in time. The request may still have taken effect.")
-        case .unanswered(mayStand: false), .answered(.reroute), .answered(.early), .answered(.refused(.late)):
+        case .unanswered(mayStand: false), .answered(.reroute), .answered(.early), .answered(.refused(.late)),
+            .answered(.refused(.logSilent)):
             self.init(.deadline, "No node could answer for this key in time. Nothing was changed.")
         case .full, .answered(.refused(.full)):
             self.init(.overloaded, "Too many requests for this key are under way.")

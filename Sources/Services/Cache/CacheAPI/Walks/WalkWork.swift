@@ -129,8 +129,8 @@ package struct WalkWork: CoordinatedWork {
             let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
             let part = shard.remove(prefix: prefix, of: partition, from: hash, limits: limits)
             return WalkAnswer(count: part.count, next: part.next)
-        case .clear: return WalkAnswer(count: shard.clear(partition))
-        case .flush: return WalkAnswer(count: shard.clear(partition, of: database))
+        case .clear: return WalkAnswer(count: shard.clearInSlices(partition))
+        case .flush: return WalkAnswer(count: shard.clearInSlices(partition, of: database))
         case .export(let hash): return export(from: hash, of: shard) { _ in true }
         case .move(let step, let hash): return answer(step, from: hash, of: shard)
         case .exportPart(let key, let ticket, let start):

@@ -32,6 +32,16 @@ extension CacheShard {
         return count
     }
 
+    /// Like `clear`, but the keys of a durable database are dropped over the next turns, while its requests wait.
+    package func clearInSlices(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
+        guard let durable = DatabaseID.allDurable.first(where: { $0.partition == partition }) else {
+            return clear(partition, of: database)
+        }
+        let count = box.contents.table.entries(in: partition)
+        box.contents.table.beginFlush(of: durable, version: stampAboveAll())
+        return count
+    }
+
     /// Continues `removeAll` from partition `first` on, and lets other work run after about `stepEntries` entries.
     private func clear(
         _ database: DatabaseID?, before version: Version, from first: Int,

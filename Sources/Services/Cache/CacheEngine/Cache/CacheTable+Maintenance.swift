@@ -96,11 +96,15 @@ extension CacheTable {
         let localPartition = partitions.localPartition(of: partition)
         guard isOwn(localPartition) else { return }
         if let database, !partition.isDurable { return flush(database, in: partition, version: version) }
+        logClear(of: partition, version: version)
+        if partition.isDurable { dropAll(at: localPartition) } else { _ = clear(through: version, at: localPartition) }
+    }
+
+    mutating func logClear(of partition: PartitionID, version: Version) {
         pending.append(
             CacheChange(
                 keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
                 leavesTombstone: false))
-        if partition.isDurable { dropAll(at: localPartition) } else { _ = clear(through: version, at: localPartition) }
     }
 
     /// Does the background work that no request triggers: continues resizing indexes, evicts while memory is over the

@@ -11,6 +11,7 @@ extension CacheTable {
     /// Begins or ends an epoch in which this node serves the durable database.
     mutating func setServing(_ database: DatabaseID, _ isServing: Bool) {
         setPrimaryEpoch(at: localPartition(of: database), isPrimary: isServing, leavesTombstones: false)
+        flushing.remove(database)
         dirtyKeys.reset(partition(of: database), isServed: isServing)
     }
 
@@ -19,8 +20,33 @@ extension CacheTable {
     }
 
     func size(of database: DatabaseID) -> DurableSize {
-        DurableSize(keys: entries(of: database), bytes: queues.neverEvictedBytes[database.index])
+        guard !isFlushing(database) else { return DurableSize() }
+        return DurableSize(keys: entries(of: database), bytes: queues.neverEvictedBytes[database.index])
     }
+
+    // MARK: Flushing
+
+    /// Whether a flush has logged the removal of keys that are still here. No request may run meanwhile.
+    func isFlushing(_ database: DatabaseID) -> Bool { !flushing.isEmpty && flushing.contains(database) }
+
+    /// Logs the removal of all keys, and leaves it to `continueFlush` to drop them (durable rule: flushes).
+    mutating func beginFlush(of database: DatabaseID, version: Version) {
+        let localPartition = localPartition(of: database)
+        guard isOwn(localPartition) else { return }
+        logClear(of: partition(of: database), version: version)
+        guard entries(of: database) > 0 else { return }
+        flushing.insert(database)
+        // Only a primary expires keys. Those of the flush would get records behind it, and keyspace events.
+        setPrimaryEpoch(at: localPartition, isPrimary: false, leavesTombstones: false)
+    }
+
+    mutating func continueFlush(of database: DatabaseID, keysMax: Int) {
+        guard isFlushing(database), !dropSome(at: localPartition(of: database), keysMax: keysMax) else { return }
+        flushing.remove(database)
+        setPrimaryEpoch(at: localPartition(of: database), isPrimary: true, leavesTombstones: false)
+    }
+
+    // MARK: Loading and unloading
 
     mutating func reserve(keys: Int, at localPartition: Int) {
         changePartition(localPartition) { $0.index.reserve(keys) }
@@ -33,7 +59,8 @@ extension CacheTable {
         var refs: [UInt32] = []
         var visits: Int = .max
         _ = copies[localPartition].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
-        for ref in refs {
+        // A removal shifts the rest of its run in the index, so begin at the end.
+        for ref in refs.reversed() {
             let record = arena.record(ref)
             removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }

@@ -26,6 +26,8 @@ package struct DurableLoad {
     /// Whether the next page must be checked to make sure that the log has not been replaced.
     private var isUnchecked = false
     private var reader = DurableRecordReader()
+    /// The rest of a record, from a flush on that has yet to drop all keys. Empty at other times.
+    private var unreplayed: ArraySlice<ReplicaEntry> = []
     /// The long structure that is being assembled from its parts in the log's base.
     private var tree = TreeEntry()
     /// Key hashes are seeded with the cluster's name. If the log was written under another name, this maps the hashes
@@ -57,7 +59,8 @@ package struct DurableLoad {
         from = state.start
     }
 
-    var request: DurableLogRequest { .page(epoch: state.epoch, lane: lane, from: from) }
+    /// A flush needs no page. Its calls only let the loop turn between two slices.
+    var request: DurableLogRequest { unreplayed.isEmpty ? .page(epoch: state.epoch, lane: lane, from: from) : .figures }
 
     /// Whether the log was written under another cluster name, and so with other key hashes. A removal record
     /// identifies its key only by hash, so the log must be rewritten before any record is added.
@@ -76,19 +79,23 @@ package struct DurableLoad {
     }
 
     /// Replays a page that the log returned for `request`. If this throws, the caller must drop the loaded keys.
+    ///
+    /// - Parameter keysMax: how many keys a flush drops in one call. The rest of the page is then read again.
     mutating func replayPage(
-        _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (CachedReply) -> Void
+        _ page: DurableLogAnswer, into table: inout CacheTable, keysMax: Int, now: UInt64,
+        remember: (CachedReply) -> Void
     ) throws(Failure) {
+        guard unreplayed.isEmpty else { return try replayRecords(into: &table, keysMax, now: now, remember) }
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
             reader.add(chunk)
-            while let (entries, cachedReply) = try nextRecord() {
-                for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
-                    throw table.roles.takeOverfull(localPartition) ? .tooLarge : .unreadable
-                }
-                if let cachedReply { remember(cachedReply) }
-            }
+            try replayRecords(into: &table, keysMax, now: now, remember)
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
+            guard !unreplayed.isEmpty else { continue }
+            anchor = Anchor(chunk)
+            from = chunk.number + 1
+            isDone = false
+            return
         }
         if isFirst, lane == .base { table.reserve(keys: state.size.keys, at: localPartition) }
         if let last = page.chunks.last {
@@ -104,6 +111,25 @@ package struct DurableLoad {
             from = state.start
             anchor = nil
             reader = DurableRecordReader()
+        }
+    }
+
+    /// Replays all whole records that `reader` has, unless it stops in a flush.
+    private mutating func replayRecords(
+        into table: inout CacheTable, _ keysMax: Int, now: UInt64, _ remember: (CachedReply) -> Void
+    ) throws(Failure) {
+        while true {
+            while let entry = unreplayed.first {
+                if case .clear = entry.content, table.dropSome(at: localPartition, keysMax: keysMax) { return }
+                unreplayed.removeFirst()
+                guard replay(translate(entry, for: table), in: &table, now: now) else {
+                    throw table.roles.takeOverfull(localPartition) ? .tooLarge : .unreadable
+                }
+            }
+            unreplayed = []
+            guard let (entries, cachedReply) = try nextRecord() else { return }
+            unreplayed = entries[...]
+            if let cachedReply { remember(cachedReply) }
         }
     }
 
@@ -168,7 +194,7 @@ package struct DurableLoad {
             guard table.version(of: entry.keyHash, at: localPartition) == base.version else { return true }
             return table.applyEdit(entry, base, bytes, at: localPartition, now: now)
         case .drop: _ = table.removeUnlessNewer(entry.keyHash, through: .latest, at: localPartition)
-        case .clear: table.dropAll(at: localPartition)
+        case .clear: break  // `replayRecords` has dropped the keys.
         case .stub: return false
         }
         return true

@@ -56,14 +56,16 @@ struct DurableWriter {
     }
 
     /// Builds the next write to the log. Returns nil if there is nothing to store and no compaction work to do.
-    mutating func nextAppend(after state: DurableLogState, _ table: borrowing CacheTable, now: MonotonicTime)
-        -> DurableAppend?
-    {
+    ///
+    /// - Parameter tailRoom: the bytes of disk that the tail should take at most.
+    mutating func nextAppend(
+        after state: DurableLogState, _ table: borrowing CacheTable, tailRoom: Int = .max, now: MonotonicTime
+    ) -> DurableAppend? {
         var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
         if let bytes = limits.fixedKeyBytes { append.size.bytes = append.size.keys * bytes }
         tailSince = tailSince ?? now
-        if compaction == nil, cutAt == nil, isWasteful(append.size, now: now) { cutAt = tail.end }
+        if compaction == nil, cutAt == nil, isWasteful(append.size, tailRoom: tailRoom, now: now) { cutAt = tail.end }
         if cutAt == tail.taken {
             cutAt = nil
             tailSince = now
@@ -77,7 +79,8 @@ struct DurableWriter {
         stored.tail += append.tail.count
         // Under a backlog the mark stays until the log has reached it. One that kept moving would never be reached.
         if mark == nil || tail.taken >= awaited { mark = (table.pending.takes, awaited) }
-        let isCopying = compaction?.base.isDone == false
+        // Keys that a flush has yet to drop would come back with the new base.
+        let isCopying = compaction?.base.isDone == false && !table.isFlushing(database)
         if isCopying {
             append.base = compaction?.base.takeChunk(bytesMax: limits.chunkBytes, from: table) ?? []
             compaction?.tailShown = tail.end
@@ -99,9 +102,10 @@ struct DurableWriter {
     }
 
     /// Whether the log needs compacting. A long tail of new keys does not, since a new base would be just as long.
-    private func isWasteful(_ size: DurableSize, now: MonotonicTime) -> Bool {
+    private func isWasteful(_ size: DurableSize, tailRoom: Int, now: MonotonicTime) -> Bool {
         let isYoung = now < (tailSince ?? now) + limits.youngTailTime
-        let hasLongTail = stored.tail > max(isYoung ? limits.youngTailBytesMin : limits.tailBytesMin, stored.base)
+        let youngBytes = isYoung ? min(limits.youngTailBytesMin, tailRoom) : 0
+        let hasLongTail = stored.tail > max(youngBytes, limits.tailBytesMin, stored.base)
         let hasGarbage = stored.base + stored.tail > size.bytes + size.bytes / 2
         let isBaseMostlyDeleted = stored.base > limits.tailBytesMin + 4 * size.bytes
         return (hasLongTail && hasGarbage) || isBaseMostlyDeleted
@@ -113,7 +117,8 @@ package struct DurableLimits {
     package var chunkBytes = DurableChunk.bytesMax
     /// The log's tail must exceed this many bytes before its length triggers a compaction.
     package var tailBytesMin = 4 << 20
-    /// The same during its first `youngTailTime`, so that a busy database does not keep copying its keys.
+    /// The same during its first `youngTailTime`, so that a busy database does not keep copying its keys. A short disk
+    /// lowers it.
     package var youngTailBytesMin = 64 << 20
     var youngTailTime = Interval.minutes(1)
     /// With this many bytes of unsent records and held replies, further requests wait.
@@ -124,6 +129,8 @@ package struct DurableLimits {
     var outcomeTime = ForwardDeadline.changeTimeMax + .seconds(2)
     /// How long a primary in a cluster repeats calls that time out. Its clients wait no longer.
     var patience = ForwardDeadline.patience
+    /// How long records may go unstored before no further change begins (durable rule: silence).
+    var silenceTime = Interval.seconds(1)
     /// The backoff after a failed call.
     var restTime = Interval.milliseconds(100)
     /// If there may be another primary, a node claims the log only after the log has been reachable for this long.
@@ -145,7 +152,7 @@ package struct DurableLimits {
     var coldBytesMin = 4 << 20
     /// The longest that such a standby waits for its node's copy of the log, before it reads the leader's.
     var ownCopyTimeMax = Interval.minutes(5)
-    /// The most keys that are dropped in one turn of the loop when the database is unloaded.
+    /// The most keys that are dropped in one turn of the loop when the database is unloaded or flushed.
     package var dropKeysMax = 16_384
     /// Each key counts as this many bytes, in place of its memory. The simulator needs that, because the real figure
     /// depends on the sizes of malloc's blocks, and a seed must always give the same run.

@@ -18,6 +18,15 @@ package struct JobDiskSpace: Hashable, Sendable {
         hasError == other.hasError && (headroom == 0) == (other.headroom == 0)
     }
 
+    /// The disk that one partition may spend on log entries which only save work: those kept for an absent member, or a
+    /// busy database's tail. With none at all, every restart would need a snapshot (job rule: log compaction).
+    package static func logShare(ofHeadroom headroom: Int, among partitions: Int) -> Int {
+        max(headroom / 4 / max(1, partitions), logShareMin)
+    }
+
+    /// A follower that is only a little behind must not need a snapshot, even on a full disk.
+    private static var logShareMin: Int { 1 << 20 }
+
     /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasError 1`.
     package static func write(_ rooms: [JobPartitionID: JobDiskSpace], to writer: inout WireWriter) {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {

@@ -20,6 +20,8 @@ package final class JobDatabase {
     /// The redo checkpoint as of the last commit. One that a crash left with no writes to replay stays until the next
     /// save.
     package private(set) var storedCheckpoint: RedoCheckpoint?
+    /// See `JobDiskSpace.logShare`.
+    var logShare = Int.max
 
     /// Entries are kept for absent members until they exceed both this size and half of the file. Beyond that, a
     /// snapshot is cheaper.
@@ -215,9 +217,13 @@ extension JobDatabase {
         results.needsCommit = true
         try machine.forgetExpired()
         if let time { results.retentionCursor = try machine.findOld(from: &retentionCursor, at: time) }
-        guard log.bytes > Self.logBytesMax else { return }
-        let limit = max(Self.logBytesMax, try database.usedBytes / 2)
-        while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
+        guard log.bytes > min(Self.logBytesMax, logShare) else { return }
+        let limit = min(max(Self.logBytesMax, try database.usedBytes / 2), logShare)
+        while log.bytes > limit, log.state.base != log.state.applied {
+            // The older half at a time, because a follower that is only slow needs the newest entries.
+            let middle = (log.state.base.index.rawValue + log.state.applied.index.rawValue + 1) / 2
+            try log.drop(through: LogIndex(rawValue: middle))
+        }
     }
 
     private func answerProbe(_ results: inout JobResults) throws(DatabaseError) {

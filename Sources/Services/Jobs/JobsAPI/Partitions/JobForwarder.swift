@@ -64,7 +64,6 @@ final class JobForwarder {
     private let leases: WaitingLeases
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
-    private let speaksLatest: (NodeID) -> Bool
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
     /// The nodes that hold the cluster's jobs, if this node's jobs were started separately.
@@ -80,15 +79,13 @@ final class JobForwarder {
     private static let controlMax = 32 << 10
 
     init(
-        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void,
-        speaksLatest: @escaping (NodeID) -> Bool
+        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void
     ) {
         own = held.own.id
         loop = held.loop
         self.held = held
         self.leases = leases
         self.send = send
-        self.speaksLatest = speaksLatest
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
@@ -287,7 +284,7 @@ extension JobForwarder {
 
     /// A node that is reached through another has no link to tell its version.
     private func readsNewMessages(_ node: NodeID) -> Bool {
-        held.isUpgradeFinished == true || speaksLatest(node)
+        held.isUpgradeFinished == true || held.peers.view.snapshot.speaksLatest(node)
     }
 
     /// Nil unless a gate holds the work back.

@@ -3,6 +3,7 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Replication
 
 /// Runs a blocking command on its client's loop, by retrying the plain command whenever a wait reports a ready key.
 ///
@@ -19,7 +20,7 @@ final class BlockedCommand: @unchecked Sendable {
         /// Waits for the answers to a survey, or for `timerAt`.
         case surveying
         case waiting
-        /// A try was refused and did nothing. The command starts over at `timerAt`.
+        /// A try has failed for a passing reason. The command starts over at `timerAt`.
         case resting
         case finished
     }
@@ -130,7 +131,8 @@ final class BlockedCommand: @unchecked Sendable {
         }
         let list = list
         let bound = QueuedCommand(command: command, list: command.words(list.arguments, in: target), database: target)
-        let next = BlockedCommand(bound, call, client: client, executor: executor, completion: completion)
+        let next = BlockedCommand(
+            bound, call, client: client, executor: executor, under: requestContext, completion: completion)
         next.since = since
         next.deadline = deadline
         stopWaiting()
@@ -201,7 +203,11 @@ extension BlockedCommand {
 
     private func handleAttemptReply(_ reply: Reply) {
         var isRefused = false
-        if case .error(let error) = reply { isRefused = client != nil && error.isTransient }
+        if case .error(let error) = reply, client != nil {
+            // Workers exit on "may have taken effect", and the error would not bring a lost item back.
+            isRefused = error.isTransient || error.leavesOutcomeOpen
+            if error.leavesOutcomeOpen { waits.unknownOutcomes += 1 }
+        }
         guard isRefused || reply.isNull else { return finish(reply) }
         hasReachedPrimary = !isRefused
         guard client != nil else {
@@ -226,7 +232,7 @@ extension BlockedCommand {
     /// Whether a try may start. If not, the command has ended or rests.
     private func mayTry() -> Bool {
         guard let client else { return true }
-        if client.connection.hasPeerEnded {
+        if client.presence.dropIfGone() {
             client.connection.close()
             finish(.nullArray)
             return false

@@ -12,6 +12,8 @@ final class LoopWaits {
     fileprivate let room: WaitingRoom
     /// Waits that this loop's forwarder holds for clients of this node.
     fileprivate var submittedCount = 0
+    /// The tries of this loop's blocking commands that may have taken an item which no client got.
+    var unknownOutcomes = 0
     private var latestID = UInt64.random(in: .min ... .max)
 
     /// Further waits become polls, so that blocked clients cannot fill the forwarder.

@@ -20,7 +20,9 @@ extension RESPConnection {
             replyInTurn { $0.error(CommandError.crossSlot.text) }
             return true
         }
-        let started = BlockedCommand(bound, blocking, client: self, executor: executor) { [self] found in
+        let context = RequestContext(caller: .anybody, client: presence)
+        let started = BlockedCommand(bound, blocking, client: self, executor: executor, under: context) {
+            [self] found in
             blocked = nil
             session.latestAt = connection.loop.monotonicNow
             let reply = charged(found, of: command)

@@ -86,7 +86,7 @@ extension CommandError {
         switch refusal {
         case .notEnoughCopies, .tooFewNodes: self = .notEnoughCopies
         case .forgotten: self = .outcomeForgotten
-        case .late: self = .noPrimary
+        case .late, .logSilent: self = .noPrimary
         case .noMajority: self = .cacheInMinority
         case .full: self = .tooBusy
         case .unreadable: self = .notUnderstood

@@ -44,6 +44,7 @@ extension CommandExecutor {
         let replies = Collected<(Int, Reply)>(from: split.shares.count) { replies in
             completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
         }
+        let requestContext = requestContext.runningToItsEnd
         for (index, share) in split.shares.enumerated() {
             let work = CommandWork(command, share.words)
             submit(share.partition, isRead: isRead, usesLease: isRead, work, under: requestContext) {

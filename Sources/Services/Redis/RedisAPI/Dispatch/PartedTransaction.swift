@@ -76,9 +76,10 @@ final class PartedTransaction: @unchecked Sendable {
                 // Deferred, so that rounds which finish synchronously do not grow the stack.
                 executor.loop.execute { [self] in runRound(next.0, from: next.1) }
             }
+            let first = parts.count > 1 ? requester.requestContext.runningToItsEnd : requester.requestContext
             for index in parts {
                 let part = plan.parts[index]
-                run(part, under: number == 0 && start == 0 ? requester.requestContext : .unlimited) { [self] reply in
+                run(part, under: number == 0 && start == 0 ? first : .unlimited) { [self] reply in
                     handleReply(reply, of: part)
                     countdown.arrive()
                 }

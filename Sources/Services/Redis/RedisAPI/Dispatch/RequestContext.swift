@@ -13,6 +13,8 @@ struct RequestContext: Sendable {
     private var arrivedAt: MonotonicTime?
     /// When the client is told that its request has timed out. Nil gives each command the node's own timeout.
     private var deadline: MonotonicTime?
+    /// Nil unless a hang-up of the client calls the commands off.
+    private(set) var client: ClientPresence?
 
     /// For the node's own work, and for later steps of a command that must finish or undo what it has begun.
     static let unlimited = RequestContext(caller: .anybody)
@@ -20,9 +22,17 @@ struct RequestContext: Sendable {
     /// A command may outlive the deadline by this much, because peers would refuse a shorter time.
     private static let overrunMax = Forwarder.Limits.timeMin + 2 * Forwarder.tickInterval
 
-    init(caller: Caller, arrivedAt: MonotonicTime? = nil) {
+    init(caller: Caller, arrivedAt: MonotonicTime? = nil, client: ClientPresence? = nil) {
         self.caller = caller
         self.arrivedAt = arrivedAt
+        self.client = client
+    }
+
+    /// For parts of one command that begin together. One may have written while another still waits.
+    var runningToItsEnd: RequestContext {
+        var context = self
+        context.client = nil
+        return context
     }
 
     /// Takes over the deadline of a REST request. The exchange then times out only if work outlasts `overrunMax`.

@@ -2,6 +2,7 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Replication
 import Web
 
 /// The state of a Redis connection: the client's details and its work in progress. Used only on its loop.
@@ -52,8 +53,9 @@ final class ClientSession: @unchecked Sendable {
     var shardChannelCount = 0
     /// It is shown every command (MONITOR).
     var isMonitor = false
+    var presence: ClientPresence?
 
-    var requestContext: RequestContext { RequestContext(caller: caller, arrivedAt: arrivedAt) }
+    var requestContext: RequestContext { RequestContext(caller: caller, arrivedAt: arrivedAt, client: presence) }
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
     var nextDatabase: DatabaseID { transaction?.selected?.database ?? database }

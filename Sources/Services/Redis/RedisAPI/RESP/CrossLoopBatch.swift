@@ -81,6 +81,7 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
     /// Runs or forwards all commands. Called on the loop of their keys.
     func run(by executor: CommandExecutor) {
         loop.assertInLoop()
+        guard let presence = connection?.presence, !presence.isDropped else { return }
         let coordinator = executor.coordinator
         let commandPool = executor.commandPool
         let arguments = arguments
@@ -100,7 +101,8 @@ final class CrossLoopBatch: CommandAsker, @unchecked Sendable {
             }
             guard coordinator.mayRun(item.partition, isRead: item.isRead, isLocal: readsCopies) else {
                 commandPool.submit(
-                    item.partition, isRead: item.isRead, readLine: item.readLine, item.index, arguments[index],
+                    item.partition, isRead: item.isRead, client: presence, readLine: item.readLine, item.index,
+                    arguments[index],
                     version, for: self, tag: index)
                 continue
             }

@@ -1,4 +1,5 @@
 import Reactor
+import Replication
 
 /// One loop's state of CLIENT PAUSE.
 struct ClientPause: Sendable {
@@ -58,9 +59,13 @@ extension RESPLoopServer {
 }
 
 extension RESPConnection {
+    /// A held connection is not read, so its command came with the latest input.
+    func dropIfGoneDuringHold() -> Bool {
+        presence.dropIfGone(afterWaiting: connection.loop.monotonicNow.since(session.latestAt))
+    }
+
     fileprivate func resumeAfterPause() {
-        // A client that has given up repeats its command, so this one would run twice, or pop for nobody.
-        guard !connection.hasPeerEnded else { return connection.close() }
+        guard !dropIfGoneDuringHold() else { return connection.close() }
         flow.notePauseEnd()
         connection.resumeAtEndOfTurn()
     }

@@ -82,9 +82,6 @@ package final class NodeCluster: @unchecked Sendable {
     /// See `LinkTable.version(of:)`.
     package func linkVersion(of peer: NodeID) -> UInt16? { shell?.version(of: peer) }
 
-    /// Whether the node is linked, and can read the messages that are new in this release.
-    package func speaksLatest(_ peer: NodeID) -> Bool { linkVersion(of: peer) == Hello.versionsSpoken.upperBound }
-
     /// After a restore, refuses the peers that the roster does not list. They may be the lost cluster, whose roster is
     /// newer and whose data is older. So does a node without a data directory, which cannot be part of a cluster.
     func enforceRegistry() { shell?.acceptsIntroductions = dataDirectory != nil && registry.view.lastRestore == nil }

@@ -216,6 +216,7 @@ final class BoardReplicas: ReplicaService {
     func certainty(of partition: PartitionID) -> ContentCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
+    func durableAccess(of partition: PartitionID) -> DurableAccess { .served }
     func beginRead(of partition: PartitionID) {}
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 
