@@ -7,7 +7,7 @@ package struct ForwardMessage: Hashable, Sendable {
         /// `content` is the work.
         case request(RequestHead, ForwardedWork.Kind)
         /// `content` is the outcome.
-        case done(holding: UInt8, wanted: UInt8, isPartial: Bool)
+        case done(holding: UInt8, wanted: UInt8, isPartial: Bool, isUnlogged: Bool)
         case reroute
         case early
         case refused(ForwardRefusal)
@@ -39,6 +39,9 @@ package enum ForwardCodec {
         case early = 6
         // From version 15 on.
         case patientRequest = 7
+        // From version 16 on.
+        case onlyTry = 8
+        case doneUnlogged = 9
     }
 
     // MARK: Writing
@@ -47,11 +50,12 @@ package enum ForwardCodec {
         _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, to writer: inout WireWriter,
         work: (inout WireWriter) -> Void
     ) {
-        let isPatient = head.patience > .zero
+        let shortForm = head.after == nil ? Kind.request : .orderedRequest
+        let form = head.isOnlyTry ? .onlyTry : head.patience > .zero ? .patientRequest : shortForm
         writer.appendNumbers {
-            $0.append((isPatient ? Kind.patientRequest : head.after == nil ? .request : .orderedRequest).rawValue)
+            $0.append(form.rawValue)
             $0.append(number.rawValue)
-            guard isPatient else { return }
+            guard form != shortForm else { return }
             $0.append(UInt32(clamping: head.patience.milliseconds))
             $0.append(head.after != nil)
         }
@@ -103,7 +107,7 @@ package enum ForwardCodec {
         content: (inout WireWriter) -> Void
     ) {
         writer.appendNumbers {
-            $0.append(Kind.done.rawValue)
+            $0.append((outcome.isUnlogged ? Kind.doneUnlogged : .done).rawValue)
             $0.append(number.rawValue)
             $0.append(outcome.holding)
             $0.append(outcome.wanted)
@@ -137,19 +141,23 @@ package enum ForwardCodec {
         _ kind: Kind, _ reader: inout WireReader
     ) throws(WireError) -> (ForwardMessage.Body, contentLength: Int) {
         switch kind {
-        case .request, .orderedRequest, .patientRequest:
-            let patience = kind == .patientRequest ? try reader.number(UInt32.self) : 0
+        case .request, .orderedRequest, .patientRequest, .onlyTry:
+            let isLongForm = kind == .patientRequest || kind == .onlyTry
+            let patience = isLongForm ? try reader.number(UInt32.self) : 0
             guard patience > 0 || kind != .patientRequest else { throw .invalid }
-            let isOrdered = kind == .patientRequest ? try reader.flag() : kind == .orderedRequest
+            let isOrdered = isLongForm ? try reader.flag() : kind == .orderedRequest
             let after = isOrdered ? try predecessor(&reader) : nil
             var head = try head(&reader)
             head.after = after
+            head.isOnlyTry = kind == .onlyTry
             head.patience = .milliseconds(UInt64(patience))
             return (.request(head, try reader.word()), try content(&reader).count)
-        case .done:
+        case .done, .doneUnlogged:
             let holding = try reader.number(UInt8.self)
             let wanted = try reader.number(UInt8.self)
-            return (.done(holding: holding, wanted: wanted, isPartial: try reader.flag()), try content(&reader).count)
+            let done = ForwardMessage.Body.done(
+                holding: holding, wanted: wanted, isPartial: try reader.flag(), isUnlogged: kind == .doneUnlogged)
+            return (done, try content(&reader).count)
         case .reroute: return (.reroute, 0)
         case .early: return (.early, 0)
         case .refused: return (.refused(try reader.word()), 0)

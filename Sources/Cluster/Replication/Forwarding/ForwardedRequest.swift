@@ -50,6 +50,9 @@ package struct RequestHead: Hashable, Sendable {
     package var hops: UInt8 = 0
     /// The change that has to run first: see `WriteLine`.
     package var after: Predecessor?
+    /// No other try of this change is under way, and it keeps no place in a `WriteLine`. If it turns out to be clean, a
+    /// durable database need not log it for retries (durable rule: clean requests).
+    package var isOnlyTry = false
 
     package init(
         partition: PartitionID, id: WriteID, issuedAt: WallTime, deadline: WallTime, isRead: Bool, acks: UInt8? = nil,
@@ -108,15 +111,20 @@ package struct WorkOutcome: Hashable, Sendable {
     package var wanted: UInt8 = 1
     /// The primary epoch is partial: a node that may hold newer data could not be asked (cache rule: takeover).
     package var isPartial = false
+    /// A change with `RequestHead.isOnlyTry` was clean, so no primary remembers that it has run.
+    package var isUnlogged = false
     /// An earlier try of this change may have taken effect, whatever `bytes` say. Only the client's node knows that, so
     /// it is never encoded.
     package var wasTriedBefore = false
 
-    package init(bytes: [UInt8], holding: UInt8 = 1, wanted: UInt8 = 1, isPartial: Bool = false) {
+    package init(
+        bytes: [UInt8], holding: UInt8 = 1, wanted: UInt8 = 1, isPartial: Bool = false, isUnlogged: Bool = false
+    ) {
         self.bytes = bytes
         self.holding = holding
         self.wanted = wanted
         self.isPartial = isPartial
+        self.isUnlogged = isUnlogged
     }
 }
 

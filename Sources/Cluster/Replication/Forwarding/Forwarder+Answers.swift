@@ -12,6 +12,8 @@ extension Forwarder {
     /// Ignores an answer that is no longer awaited, or that comes from the wrong peer.
     func handleAnswer(_ number: ForwardNumber, _ result: ForwardResult, by peer: NodeID) {
         guard let request = slots[number], request.state == .sent(to: peer) else { return }
+        // This answers the first try. The second could still write, so only its answer counts.
+        if request.tries > 1, case .done(let outcome) = result, outcome.isUnlogged { return }
         // A peer that answers may have kept the request for a sync or its backlog, which are no outage.
         request.sentAt = max(request.sentAt, now - Limits.parkTime)
         handleResult(request, result)

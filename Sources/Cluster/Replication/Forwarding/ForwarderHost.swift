@@ -114,8 +114,11 @@ package protocol ReplicaService: AnyObject {
     /// Whether this node serves the durable database.
     func durableAccess(of partition: PartitionID) -> DurableAccess
 
-    /// Call it just before a read of a durable database runs, so that `confirm` knows which keys it has seen.
-    func beginRead(of partition: PartitionID)
+    /// Call it just before a request of a durable database runs, so that `isClean` and `confirm` speak of it alone.
+    func beginRequest(in partition: PartitionID)
+
+    /// Whether the request that has just run has changed nothing, and seen only stored changes.
+    func isClean(_ partition: PartitionID) -> Bool
 
     /// Confirms a read of a durable database, whose reply holds `bytes` bytes. Reports `token` once everything that the
     /// read saw is stored, and no other node has taken over.

@@ -168,7 +168,8 @@ extension CacheNode: ReplicaService {
 
     func commitDrops() {}
     func durableAccess(of partition: PartitionID) -> DurableAccess { .served }
-    func beginRead(of partition: PartitionID) {}
+    func beginRequest(in partition: PartitionID) {}
+    func isClean(_ partition: PartitionID) -> Bool { false }
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 
     var isStale: Bool { isStale(since: now) }

@@ -25,10 +25,13 @@ struct ForwardCodecTests {
                 let (number, content) = (message.number, Array(payload[message.content]))
                 return switch message.body {
                 case .request(let head, let kind): .request(number, head, kind, content)
-                case .done(let holding, let wanted, let isPartial):
+                case .done(let holding, let wanted, let isPartial, let isUnlogged):
                     .answer(
                         number,
-                        .done(WorkOutcome(bytes: content, holding: holding, wanted: wanted, isPartial: isPartial)))
+                        .done(
+                            WorkOutcome(
+                                bytes: content, holding: holding, wanted: wanted, isPartial: isPartial,
+                                isUnlogged: isUnlogged)))
                 case .reroute: .answer(number, .reroute)
                 case .early: .answer(number, .early)
                 case .refused(let refusal): .answer(number, .refused(refusal))
@@ -39,13 +42,15 @@ struct ForwardCodecTests {
 
     static func request(
         _ count: UInt64, acks: UInt8? = nil, isRead: Bool = false, kind: ForwardedWork.Kind = .commands,
-        hops: UInt8 = 2, after: RequestHead.Predecessor? = nil, patience: Interval = 0, _ bytes: [UInt8] = [1, 2, 3]
+        hops: UInt8 = 2, after: RequestHead.Predecessor? = nil, patience: Interval = 0, isOnlyTry: Bool = false,
+        _ bytes: [UInt8] = [1, 2, 3]
     ) -> Sample {
         var head = RequestHead(
             partition: PartitionID(rawValue: 1_023), id: WriteID(high: .max, low: count), issuedAt: 1_700_000_000_000,
             deadline: 1_700_000_005_000, isRead: isRead, acks: acks, hops: hops)
         head.after = after
         head.patience = patience
+        head.isOnlyTry = isOnlyTry
         return .request(ForwardNumber(loop: 3, count: count), head, kind, bytes)
     }
 
@@ -56,7 +61,12 @@ struct ForwardCodecTests {
     private static let predecessor = RequestHead.Predecessor(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4)
     private static let patient = [request(10, patience: 60_000), request(11, after: predecessor, patience: 1)]
 
-    static let messages = patient + others
+    private static let onlyTries = [
+        request(12, isOnlyTry: true), request(13, patience: 1, isOnlyTry: true),
+        answer(12, .done(WorkOutcome(bytes: [1], isUnlogged: true))),
+    ]
+
+    static let messages = patient + onlyTries + others
 
     private static let others: [Sample] =
         ForwardedWork.Kind.allCases.map { request(1, kind: $0) }

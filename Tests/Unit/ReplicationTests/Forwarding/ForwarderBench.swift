@@ -53,6 +53,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var ignoresPredecessors = false
     var fitsLine = false
     var readLine: ReadLine?
+    var areClean = false
     var client: ClientPresence?
     var durableAccess = DurableAccess.served
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
@@ -236,7 +237,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
     func commitDrops() {}
     func durableAccess(of partition: PartitionID) -> DurableAccess { durableAccess }
-    func beginRead(of partition: PartitionID) {}
+    func beginRequest(in partition: PartitionID) {}
+    func isClean(_ partition: PartitionID) -> Bool { areClean }
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
     func holdsReadLease(_ partition: PartitionID) -> Bool { false }
     func holds(_ partition: PartitionID) -> Bool { true }

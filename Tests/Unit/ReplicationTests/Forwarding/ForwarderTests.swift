@@ -328,7 +328,8 @@ struct ForwarderTests {
         bench.remembered = .done(outcome: [0, 1])
         #expect(bench.begin(isChange: true, hops: 1).isEmpty)
         #expect(bench.end(3, .held(copies: 1)) == [.finish(3, .answered(Bench.done))])
-        #expect(bench.answers == [.refused(.forgotten), .done(holding: 1, wanted: 1, isPartial: false)])
+        #expect(
+            bench.answers == [.refused(.forgotten), .done(holding: 1, wanted: 1, isPartial: false, isUnlogged: false)])
     }
 
     @Test func requestsThatMustNotRunEndAtOnce() {
@@ -363,7 +364,7 @@ struct ForwarderTests {
         bench.setRoute(.execute)
         #expect(bench.begin(isRead: true, hops: 1).isEmpty)
         #expect(bench.begin(isRead: true, hops: 1, time: 100).isEmpty)
-        #expect(bench.answers == [.done(holding: 1, wanted: 1, isPartial: false), .refused(.late)])
+        #expect(bench.answers == [.done(holding: 1, wanted: 1, isPartial: false, isUnlogged: false), .refused(.late)])
         #expect(bench.forwarder.isEmpty)
         bench.isCongested = true
         #expect(bench.begin(isRead: true, hops: 1).isEmpty && bench.answers.count == 2)

@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import JobEngine
 import Raft
 import Reactor

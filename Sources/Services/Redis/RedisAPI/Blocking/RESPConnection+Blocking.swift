@@ -3,6 +3,7 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Web
 
 extension RESPConnection {
     /// Runs a command that may block, as `runAlone` does others. The time that it waits is not measured.

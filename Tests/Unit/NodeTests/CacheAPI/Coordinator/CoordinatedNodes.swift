@@ -217,7 +217,8 @@ final class BoardReplicas: ReplicaService {
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
     func durableAccess(of partition: PartitionID) -> DurableAccess { .served }
-    func beginRead(of partition: PartitionID) {}
+    func beginRequest(in partition: PartitionID) {}
+    func isClean(_ partition: PartitionID) -> Bool { false }
     func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }
