@@ -216,7 +216,7 @@ extension CacheAnswer {
             self = .done(outcome, copies: Int(work.holding), isPartial: work.isPartial)
         case .answered(.refused(.tooFewNodes)), .answered(.refused(.late)), .answered(.refused(.full)),
             .answered(.refused(.unreadable)), .answered(.refused(.tooLong)), .answered(.refused(.noMajority)), .full,
-            .stale, .outside, .copiesMissing, .answered(.refused(.copiesMissing)),
+            .stale, .outside, .copiesMissing, .answered(.refused(.copiesMissing)), .answered(.refused(.logSilent)),
             .unanswered(mayStand: false):
             self = .refused
         case .answered(.refused(.notEnoughCopies)), .answered(.refused(.forgotten)), .answered(.reroute),

@@ -69,7 +69,8 @@ struct DurableFlushTests {
         flush()
         #expect(primary.harness.table.expireSome(now: primary.harness.now + 10, visits: 10_000) == 0)
         while isFlushing { primary.step(log) }
-        #expect(primary.harness.table.isOwn(testDatabase.partition!))
+        let expiresAgain = primary.harness.table.isOwn(testDatabase.partition!)
+        #expect(expiresAgain)
     }
 
     @Test func aLoadReplaysAFlushInSlicesAndThenTheRestOfItsRecord() throws {

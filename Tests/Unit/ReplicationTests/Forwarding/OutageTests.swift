@@ -114,7 +114,7 @@ struct OutageTests {
     }
 
     @Test func aRepeatOfAWriteThatHasRunWaitsForItsRecord() {
-        (bench.durableAccess, bench.remembered) = (.silent, .done([0, 1]))
+        (bench.durableAccess, bench.remembered) = (.silent, .done(outcome: [0, 1]))
         bench.setRoute(.execute, of: database)
         _ = push(hops: 1)
         #expect(bench.answers.isEmpty && bench.commits.count == 1)
