@@ -35,10 +35,11 @@ def test_reads_of_other_keys_are_answered_after_the_disks_count_as_hung(shape, t
         store(cluster["n1"], STORED)
         with unconfirmed(cluster, CHANGE):
             end = time.monotonic() + LONG_STALL_SECONDS
+            expect_answers(cluster)
 
             def is_over() -> bool:
                 was_over = time.monotonic() > end
-                expect_answers(cluster)
+                expect_answers(cluster, may_be_silent=True)
                 return was_over
 
             wait_until(is_over, "the stall is long enough", LONG_STALL_SECONDS + 20, 0.5)

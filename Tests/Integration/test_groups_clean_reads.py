@@ -38,9 +38,13 @@ READS = [
     ([["GET", "text"], ["HLEN", "hash"]], "/db/0/pipeline", [[{"result": "a"}, {"result": 1}]]),
     ([["GET", "text"], ["HLEN", "hash"]], "/db/0/multi-exec", [[{"result": "a"}, {"result": 1}]]),
 ]
-# A cluster logs these, for the sake of their retries.
-WRITES_WITHOUT_A_CHANGE = [
+# These could write, so they begin only until the log is silent.
+SCRIPTS_THAT_ONLY_READ = [
     ([["EVAL", GET, 1, "text"]], None, [b"a"]),
+    ([["EVAL", GET, 1, "text"]], "/db/0", [{"result": "a"}]),
+]
+# So do these. A cluster logs them, for the sake of their retries.
+WRITES_WITHOUT_A_CHANGE = [
     ([["RPOP", "absent"]], None, [None]),
     ([["SET", "text", "b", "NX"]], None, [None]),
     ([["RPOP", "absent"]], "/db/0", [{"result": None}]),
@@ -61,12 +65,13 @@ def cluster(shared):
     return shared
 
 
-def expect_answers(cluster):
+def expect_answers(cluster, may_be_silent: bool = False):
     """Connections take the loops in turn, so each request is sent three times."""
-    reads = READS + WRITES_WITHOUT_A_CHANGE * (len(cluster.nodes) == 1)
+    could_write = SCRIPTS_THAT_ONLY_READ + WRITES_WITHOUT_A_CHANGE * (len(cluster.nodes) == 1)
+    reads = READS if may_be_silent else could_write + READS
     with ExitStack() as stack:
         sent = [((str(commands[:3]), route, node.id), stack.enter_context(Request(node, commands, route)), replies)
-                for node in cluster.nodes for commands, route, replies in reads for _ in range(3)]
+                for commands, route, replies in reads for node in cluster.nodes for _ in range(3)]
         try:
             wait_until(lambda: all(request.is_answered() for _, request, _ in sent), "all are answered", 10)
         finally:

@@ -177,7 +177,10 @@ def fill(cluster, commands: list):
 
 def compare(cluster, stored: list, change: list, probes: list[tuple], clean: str = "") -> tuple[dict, set]:
     """A probe is a name, a node, a way and a command. Returns the leaks by name, and the names of the probes whose
-    replies the change alters. A read of the key `clean` shows that the node does not simply hold every reply."""
+    replies the change alters. A read of the key `clean` shows that the node does not simply hold every reply.
+
+    A probe that may write does not begin once the log is silent, and so could not leak. If a script behind the probes
+    shows that they came too late, each half of them gets a stall of its own."""
     def send_all(stack: ExitStack) -> list:
         return [stack.enter_context(WAYS[way].send(node, words)) for _, node, way, words in probes]
 
@@ -189,15 +192,22 @@ def compare(cluster, stored: list, change: list, probes: list[tuple], clean: str
     with ExitStack() as stack:
         with unconfirmed(cluster, change):
             requests = send_all(stack)
+            scripts = [stack.enter_context(WAYS["plain"].send(node, ["EVAL", "return 1", 0]))
+                       for node in {node for _, node, *_ in probes}]
             if clean:
                 witness = stack.enter_context(WAYS["plain"].send(probes[-1][1], ["GET", clean]))
                 wait_until(witness.is_answered, "a clean read is answered after all probes were sent", 20)
             during = let_replies_arrive(requests)
+            have_begun = all(script.is_answered() for script in scripts)
         after = [request.finish() for request in requests]
 
     names = [name for name, *_ in probes]
     leaks = {name: f"{early} instead of {old}" for name, old, early in zip(names, before, during, strict=True)
              if early != old[:len(early)]}
+    if not have_begun:
+        assert len(probes) > 1, "no script is answered during a stall"
+        for half in (probes[::2], probes[1::2]):
+            leaks |= compare(cluster, stored, change, half, clean)[0]
     return leaks, {name for name, old, new in zip(names, before, after, strict=True) if old != new}
 
 

@@ -1,6 +1,6 @@
 // Preloaded into a node: SQLite's writes or syncs fail while the folder $DISK_FAULTS has a file "full" or "sync",
 // and its syncs hang while there is a file "hang". The files "ring-fail" and "ring-hang" do that to a redo file.
-// With "no-direct", a redo file refuses writes that bypass the page cache.
+// With "no-direct", a redo file refuses writes that bypass the page cache. With "slow", each sync takes 300 ms.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -20,6 +20,7 @@ static int fails(const char *fault, int code) {
 
 int fdatasync(int descriptor) {
     while (fails("hang", 0)) usleep(20000);
+    if (fails("slow", 0)) usleep(300000);
     return fails("sync", EIO) ? -1 : (int)syscall(SYS_fdatasync, descriptor);
 }
 
@@ -30,6 +31,7 @@ ssize_t pwrite64(int descriptor, const void *bytes, size_t count, off64_t offset
 ssize_t pwrite(int descriptor, const void *bytes, size_t count, off_t offset) {
     if (fcntl(descriptor, F_GETFL) & O_DSYNC) {
         while (fails("ring-hang", 0)) usleep(20000);
+        if (fails("slow", 0)) usleep(300000);
         if (fcntl(descriptor, F_GETFL) & O_DIRECT && fails("no-direct", EINVAL)) return -1;
         if (fails("ring-fail", EIO)) return -1;
     }

@@ -18,6 +18,8 @@ from waiting import wait_until
 SHAPES = {"1-loop": (1, 1), "3-loops": (1, 3), "3-nodes": (3, 2)}
 # A reply that does not wait for the disk comes sooner than this after the one before it.
 QUIET_SECONDS = 0.25
+# Well over the second after which a stalled log is silent.
+SILENCE_SECONDS = 1.6
 # As in `DirtyKeys`.
 SLOTS = 4_096
 
@@ -47,6 +49,12 @@ def stalled(nodes):
     finally:
         for file in files:
             file.unlink()
+
+
+def let_last(seconds: float):
+    """Makes a fault last."""
+    end = time.monotonic() + seconds
+    wait_until(lambda: time.monotonic() > end, "the fault has lasted long enough", seconds + 1)
 
 
 def store(node, commands: list):
@@ -145,6 +153,15 @@ def unconfirmed(cluster, commands: list):
         assert not writer.is_answered(), "the log has not stalled"
     with writer:
         assert not isinstance(writer.finish()[-1], Error), writer.replies[-1]
+
+
+@contextmanager
+def silent(cluster):
+    """The log of database 0 has stalled for so long that no change begins (durable rule: silence)."""
+    store(cluster["n1"], [["DEL", "unconfirmed"]])
+    with unconfirmed(cluster, [["SET", "unconfirmed", 1]]):
+        let_last(SILENCE_SECONDS)
+        yield
 
 
 @dataclass(frozen=True)
