@@ -21,6 +21,14 @@ struct JobGuessesTests {
         #expect(JobGuesses.jobs(of: command) { $0.type != "unwanted" } == [ready("send", 2)])
     }
 
+    @Test func aRefusedEnqueueWakesNoWorker() throws {
+        let store = try TestJobStore()
+        defer { store.close() }
+        let tooLong = NewJob.make { $0.payload = .init(repeating: 32, count: JobMessage.entryBytesMax) }
+        #expect(store.leaseEarly(behind: EnqueueRequest(queue: "mail", jobs: [tooLong])) == nil)
+        #expect(store.ready.now.isEmpty)
+    }
+
     @Test func aJobThatWasLeasedEarlyWakesNoSecondWorker() throws {
         let store = try TestJobStore()
         defer { store.close() }

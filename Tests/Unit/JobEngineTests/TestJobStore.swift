@@ -63,8 +63,7 @@ final class TestJobStore: @unchecked Sendable {
     func leaseEarly(behind request: EnqueueRequest) -> JobAnswer? {
         answers { [self] store, completion in
             onReady = { $0.submit(.lease(LeaseRequest(queues: [request.queue])), id: nil, completion: completion) }
-            store.submit(.enqueue(request), id: nil) { _ in }
-            store.guessReadyJobs(of: .enqueue(request)) { _ in true }
+            store.submit(.enqueue(request), id: nil, guessing: { _ in true }, completion: { _ in })
             if onReady.take() != nil { completion(nil) }
         }
     }

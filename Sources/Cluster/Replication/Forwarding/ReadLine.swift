@@ -14,6 +14,11 @@ package final class ReadLine: @unchecked Sendable {
     private var tries: UInt64 = 0
     /// The try whose answer the client got last: `answeredTry <= tries`.
     fileprivate var answeredTry: UInt64 = 0
+    /// Set while the line waits to be repeated: this many reads at its front are known to have no try under way.
+    fileprivate var restingCount: Int?
+
+    /// A new read must not begin then, or its try would be out of date after the repeat and cause another.
+    var awaitsRepeat: Bool { restingCount != nil }
 
     package init() {}
 
@@ -45,11 +50,19 @@ package struct ReadLines {
 }
 
 extension Forwarder {
+    /// Whether the client's node is known to put its reads in order again. The previous release does not, and a relay
+    /// hides which node that is.
+    func hasReadLine(_ request: Request) -> Bool {
+        guard let peer = request.origin?.peer else { return true }
+        return request.head.hops == 1 && peers[peer]?.speaksLatest == true
+    }
+
     /// Ends the reads at the front of the line that have their answers, or runs them again.
     func advance(_ line: ReadLine) {
+        guard !line.awaitsRepeat else { return repeatOnceAtRest(line) }
         while let read = line.reads.first {
             if read.state == .answered, let outcome = read.heldOutcome {
-                guard read.tryInLine > line.answeredTry else { return repeatAnsweredReads(of: line) }
+                guard read.tryInLine > line.answeredTry else { return repeatOnceAtRest(line) }
                 line.answeredTry = read.tryInLine
                 read.readLine = nil
                 finish(read, .answered(.done(outcome)))
@@ -59,8 +72,13 @@ extension Forwarder {
         }
     }
 
-    /// The first read is about to run again, which outdates all answers behind it.
-    private func repeatAnsweredReads(of line: ReadLine) {
+    /// The first read has to run again, which outdates all answers behind it, also those still to come. So the whole
+    /// line runs again once they are in. Repeating a part of it would never end on a connection that keeps sending.
+    private func repeatOnceAtRest(_ line: ReadLine) {
+        line.restingCount = line.reads[(line.restingCount ?? 0)...].firstIndex {
+            $0.state != .answered && $0.state != .finished
+        }
+        guard !line.awaitsRepeat else { return }
         for read in line.reads where read.state == .answered {
             read.heldOutcome = nil
             park(read)

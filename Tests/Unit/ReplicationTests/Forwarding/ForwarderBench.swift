@@ -78,6 +78,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     /// As each request was last sent.
     private(set) var heads: [Int: RequestHead] = [:]
     private(set) var commits: [(outcome: [UInt8], demand: AckDemand)] = []
+    /// For each reply that was held, whether it may overtake.
+    private(set) var overtakings: [Bool] = []
     /// Messages to `asker`.
     private(set) var answers: [ForwardMessage.Body] = []
     private var numbers: [Int: ForwardNumber] = [:]
@@ -239,7 +241,9 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     func durableAccess(of partition: PartitionID) -> DurableAccess { durableAccess }
     func beginRequest(in partition: PartitionID) {}
     func isClean(_ partition: PartitionID) -> Bool { areClean }
-    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {}
+    func confirm(_ partition: PartitionID, bytes: Int, mayOvertake: Bool, token: WriteToken) {
+        overtakings.append(mayOvertake)
+    }
     func holdsReadLease(_ partition: PartitionID) -> Bool { false }
     func holds(_ partition: PartitionID) -> Bool { true }
     func copiesMax(_ partition: PartitionID) -> Int { 2 }

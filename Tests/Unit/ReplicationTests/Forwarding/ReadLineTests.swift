@@ -39,7 +39,41 @@ struct ReadLineTests {
     @Test func aLateAnswerFromBeforeTheRepeatIsNotUsed() {
         #expect(bench.answer(1, .reroute, by: a) + bench.tick(after: 20) == [.send(1, to: a)])
         #expect(bench.answer(1, done, by: a) == ends(1))
-        #expect(bench.answer(2, done, by: a) == [.send(2, to: a)])
+        #expect(bench.answer(2, done, by: a).isEmpty, "the third is out of date too")
+        #expect(bench.begin(database, isRead: true, key: 4).isEmpty)
+        #expect(bench.answer(3, done, by: a) == [2, 3, 4].map { .send($0, to: a) })
+        #expect([2, 3, 4].flatMap { bench.answer($0, done, by: a) } == ends(2, 3, 4))
+    }
+
+    @Test func theRepeatsEndOnAConnectionThatKeepsSending() throws {
+        var away = [2, 3]
+        var sendCount = 0
+        func follow(_ events: [ForwarderBench.Event]) {
+            for case .send(let name, _) in events {
+                away.append(name)
+                sendCount += 1
+            }
+        }
+        follow(bench.answer(1, .reroute, by: a))
+        for step in 0..<300 {
+            follow(bench.tick(after: 1) + bench.begin(database, isRead: true, key: UInt64(step)))
+            // Reads of a busy key stay for a while, and all others come back in the next step.
+            for name in away where (name > 3 && name % 5 != 0) || step % 7 == 6 && step > 20 {
+                away.removeAll { $0 == name }
+                follow(bench.answer(name, done, by: a))
+            }
+            try bench.forwarder.checkInvariants()
+        }
+        #expect(sendCount < 350)
+    }
+
+    @Test(arguments: [(true, 1, true), (false, 1, false), (true, 2, false)])
+    func onlyANodeWithALineGetsAnswersOutOfOrder(speaksLatest: Bool, hops: UInt8, mayOvertake: Bool) {
+        let primary = ForwarderBench()
+        primary.setRoute(.execute, of: database)
+        _ = primary.link([.init(ForwarderBench.asker, speaksLatest: speaksLatest)])
+        _ = primary.begin(database, isRead: true, hops: hops) + primary.ran(1)
+        #expect(primary.overtakings == [mayOvertake])
     }
 
     @Test func aReadThatFailsLetsTheLaterOnesEnd() {

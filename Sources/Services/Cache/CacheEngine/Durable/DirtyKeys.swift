@@ -38,7 +38,7 @@ package final class DirtyKeys {
 
     @inline(__always)
     func noteLookup(of key: borrowing CacheKey) {
-        if hasUnstored(key.partition) { noteLookup(of: key.sharedHash, in: key.partition) }
+        if !isTouched, hasUnstored(key.partition) { noteLookup(of: key.sharedHash, in: key.partition) }
     }
 
     private func noteLookup(of keyHash: UInt64, in partition: PartitionID) {

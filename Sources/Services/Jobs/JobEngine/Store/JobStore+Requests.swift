@@ -11,8 +11,14 @@ extension JobStore {
         replica.submit(ticket, command, id: id, at: moment)
     }
 
-    /// Call it right after `submit`. It reports the `JobGuesses` of the command as ready, within this call.
-    package func guessReadyJobs(of command: JobCommand, isAwaited: (ReadyJobs) -> Bool) {
+    /// As `submit`. If the command is proposed, its `JobGuesses` are reported as ready within this call.
+    package func submit(
+        _ command: JobCommand, id: WriteID?, guessing isAwaited: (ReadyJobs) -> Bool, completion: @escaping Completion
+    ) {
+        let proposalCount = replica.proposals.count
+        submit(command, id: id, completion: completion)
+        // The lease of a worker that was woken for a refused command could be refused too, which would end its wait.
+        guard replica.proposals.count > proposalCount else { return }
         guard case let jobs = JobGuesses.jobs(of: command, isAwaited: isAwaited), !jobs.isEmpty else { return }
         replica.isGuessing = true
         tell(.ready(jobs))

@@ -202,9 +202,10 @@ actor QueuePartition: LoopActor {
             if case .durable = command {
                 return store.submit(command, id: id, completion: addingDiskStatus(of: store, completion))
             }
-            store.submit(command, id: id, completion: completion)
-            guard let leases = host.leases, leases.hasWaiters else { return }
-            return store.guessReadyJobs(of: command, isAwaited: leases.wouldLeaseAtOnce)
+            guard let leases = host.leases, leases.hasWaiters else {
+                return store.submit(command, id: id, completion: completion)
+            }
+            return store.submit(command, id: id, guessing: leases.wouldLeaseAtOnce, completion: completion)
         }
 
         guard case .unused = state else { return completion(nil) }
