@@ -17,10 +17,11 @@ from job_clusters import (
 from node_requests import connect, request, run
 from receiver import send
 from recordings import *
-from recordings import expect_replies
+from recordings import expect_replies, outside_the_move
 from releases import RELEASES, SETTINGS
 from resp_client import OK
 from test_snapshot import stop_all
+from upgraded_clusters import finish
 from waiting import wait_until
 
 pytestmark = [pytest.mark.full, pytest.mark.heavy]
@@ -36,13 +37,14 @@ def file():
 
 def expect_all_keys(cluster: Cluster, expected: dict):
     wait_until_all_is_well(cluster["n1"])
+    finish(cluster["n2"])
     expect_replies(cluster["n2"], expected["redis"])
     assert [item["key"] for item in cluster["n3"].get("/v1/cache")["items"]] == ["user:1"]
 
 
 def expect_durable_keys(cluster: Cluster, expected: dict):
     wait_until_all_is_well(cluster["n1"])
-    expect_replies(cluster["n2"], [reply for reply in expected["redis"] if reply[0][1] != "1"])
+    expect_replies(cluster["n2"], outside_the_move(expected["redis"]))
 
 
 def snapshots(cluster: Cluster) -> list[bytes]:
@@ -59,7 +61,8 @@ def make_old(cluster: Cluster):
     # In turn, the last node would get all keys, and might evict some.
     stop_all(cluster)
     for node in cluster.nodes:
-        for file in (data(node) / "zero", data(node) / "seven", *data(node).glob("registry*")):
+        for file in (data(node) / "zero", data(node) / "seven", *data(node).glob("registry*"),
+                     *data(node).glob("finished-*")):
             file.unlink()
 
 
@@ -171,6 +174,7 @@ def test_a_snapshot_that_does_not_fit_keeps_the_gate_shut(database):
         assert node.stop() == 0
         cluster.give_settings(node)
         wait_until_all_is_well(node.start())
+        finish(node, "--cache", 1)
         assert ask(node, ("DBSIZE",), number=database) == [120]
 
 

@@ -69,11 +69,11 @@ def test_an_export_names_the_keys_that_only_its_target_has_and_deletes_them_only
     assert contents(source) == {b"new": b"2"}
 
 
-def test_an_import_keeps_its_number_and_warns_only_while_that_is_a_cache(source):
+def test_an_import_keeps_its_number_and_is_refused_until_the_finish(source):
     run(source, ["SET", "lasting", 1], database=1)
     with upgraded(1) as cluster:
-        node = cluster["n1"]
-        wait_until(lambda: "keeps database 1 in the" in run_import(url(source, "/1"), node).stderr, "a warning", 15)
+        refused = run_import(url(source, "/1"), node := cluster["n1"])
+        assert refused.returncode == 1 and "tribe upgrade finish" in refused.stderr
         finish(node)
         for number, choice in ((1, []), (16, ["--database", "16"]), (17, ["--to", url(node, "/17")])):
             result = run_import(url(source, "/1"), node, *choice)

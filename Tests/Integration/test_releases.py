@@ -9,7 +9,7 @@ from channels import Listener, grant
 from cluster import Cluster, tribe
 from receiver import send
 from recordings import *
-from recordings import expect_replies
+from recordings import expect_replies, outside_the_move
 from releases import CRASHED_SETTINGS, CRASHED_WRITES, RELEASES, SETTINGS, redis_output
 from upgraded_clusters import is_durable
 from waiting import wait_until
@@ -44,7 +44,8 @@ def test_data_directories_open(file, expected, started):
     with started(3, SETTINGS | expected.get("settings", {}), file) as cluster:
         if "lost" in expected:
             expect_warning_of_loss(cluster, expected["lost"])
-        expect_contents(cluster, expected)
+        awaits_move = "refuses databases 1 to 7" in json.dumps(cluster["n1"].get("/v1/cluster/status"))
+        expect_contents(cluster, expected | ({"redis": outside_the_move(expected["redis"])} if awaits_move else {}))
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
         expect_migrated_tables(cluster)

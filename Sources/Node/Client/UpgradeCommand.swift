@@ -20,8 +20,7 @@ package struct UpgradeCommand: ParsableCommand {
                 absent or older, and names those. A new cluster does not need it. The token needs the role admin.
 
                 It moves no keys, unless the last upgrade was never finished. Then those of Redis databases 1 to 7 \
-                move to disk, and their clients wait meanwhile. If you use one as a cache, first add 15 to the number \
-                in its URL, and then name it with --cache.
+                move to disk. If you use one as a cache, name it with --cache, and add 15 to the number in its URL.
 
                 EXAMPLES
                   tribe upgrade finish
@@ -34,10 +33,7 @@ package struct UpgradeCommand: ParsableCommand {
                 valueName: "n"))
         var cache: [Int] = []
 
-        @Flag(help: "Empty such a cache if clients still use its old number, instead of refusing.")
-        var force = false
-
-        @Flag(help: "Do not ask. All databases move to disk that --cache does not name.")
+        @Flag(help: "Do not ask.")
         var yes = false
 
         @OptionGroup var options: ClientOptions
@@ -59,42 +55,34 @@ package struct UpgradeCommand: ParsableCommand {
         func run() throws {
             try reportingFailures {
                 // Nothing would move with this choice, so a full cache cannot keep the operator from seeing the sizes.
-                let preview = try JSONDocument(send(isConfirmed: false, caches: Set(1...7), isForced: true))
+                let preview = try JSONDocument(send(isConfirmed: false, caches: Set(1...7)))
                 let wasFinished = preview.root.member("finished")?.boolean == true
-                let caches = chooseCaches(among: Self.databasesInUse(preview))
+                let caches = Set(cache)
+                show(Self.databasesInUse(preview))
                 if !wasFinished { try confirm(caches) }
                 // A repeated finish is told of another choice only if it names one.
-                let answer = try send(isConfirmed: !wasFinished || !caches.isEmpty, caches: caches, isForced: force)
+                let answer = try send(isConfirmed: !wasFinished || !caches.isEmpty, caches: caches)
                 guard !options.json else { return Terminal.print(json: answer) }
                 HostProcess.writeToStandardOutput("the upgrade \(wasFinished ? "was already" : "is") finished\n")
             }
         }
 
         private func confirm(_ caches: Set<Int>) throws {
-            _ = try send(isConfirmed: false, caches: caches, isForced: force)
+            _ = try send(isConfirmed: false, caches: caches)
             HostProcess.writeToStandardError(Self.warning)
             guard yes || Terminal.confirmOrAskForYes("Finish the upgrade?") else {
                 throw CommandFailure(kind: .negative, message: "the upgrade is not finished")
             }
         }
 
-        /// Shows the databases, and asks about each that has keys.
-        private func chooseCaches(among databases: [Database]) -> Set<Int> {
-            var caches = Set(cache)
-            guard !databases.isEmpty else { return caches }
+        private func show(_ databases: [Database]) {
+            guard !databases.isEmpty else { return }
             let rows = databases.map {
-                let fate = caches.contains($0.number) ? "stay a cache, as \($0.number + 15)" : "move to disk"
+                let fate = cache.contains($0.number) ? "stay a cache, as \($0.number + 15)" : "move to disk"
                 let tokens = $0.tokens.isEmpty ? "-" : Terminal.plain($0.tokens.joined(separator: ", "))
                 return ["\($0.number)", "\($0.keys)", ByteText.rounded($0.bytes), fate, tokens]
             }
             HostProcess.writeToStandardError(Terminal.table([["DATABASE", "KEYS", "SIZE", "WILL", "TOKENS"]] + rows))
-
-            guard !yes, HostProcess.isTerminal(descriptor: 0) else { return caches }
-            for number in databases.filter({ $0.keys > 0 }).map(\.number) where !caches.contains(number) {
-                let question = "Is database \(number) a cache, whose clients now use \(number + 15)?"
-                if Terminal.confirm(question) { caches.insert(number) }
-            }
-            return caches
         }
 
         private static func databasesInUse(_ answer: JSONDocument) -> [Database] {
@@ -109,12 +97,11 @@ package struct UpgradeCommand: ParsableCommand {
             return databases.filter { $0.keys > 0 || !$0.tokens.isEmpty }
         }
 
-        private func send(isConfirmed: Bool, caches: Set<Int>, isForced: Bool) throws -> [UInt8] {
+        private func send(isConfirmed: Bool, caches: Set<Int>) throws -> [UInt8] {
             var json = JSONWriter()
             json.object { json in
                 json.member("confirm", isConfirmed)
                 json.array("caches") { json in for number in caches.sorted() { json.integer(number) } }
-                json.member("force", isForced)
             }
             return try options.client().request(
                 "POST", "/v1/cluster/upgrade/finish", headers: [("Content-Type", "application/json")], body: json.bytes,

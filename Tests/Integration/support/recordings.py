@@ -57,5 +57,10 @@ def prepared(expected, clock_library, tmp_path):
     return prepare
 
 
+def outside_the_move(replies: list) -> list:
+    """Those that a node gives before the keys of databases 1 to 7 have moved."""
+    return [[words, reply] for words, reply in replies if words[0] != "-n" or int(words[1]) in (0, *range(8, 16))]
+
+
 def expect_replies(node, replies: list):
     assert [[words, redis_output(node, words)] for words, _ in replies] == replies

@@ -1,5 +1,6 @@
-"""Clusters that have not finished their upgrade, so that their databases 1 to 7 are still the caches."""
+"""Clusters that have not finished their upgrade, so that the keys of their databases 1 to 7 are still in the caches."""
 import os
+import signal
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -23,18 +24,36 @@ def make_upgraded(node):
     (data(node) / "seven").write_text("1 0 0\n")
 
 
+def forget_finish(cluster):
+    """Stops a new cluster, and leaves its nodes only what they have cached."""
+    for node in cluster.nodes:
+        node.process.send_signal(signal.SIGTERM)
+    for node in cluster.nodes:
+        assert node.process.wait(60) == 0
+        for file in [file for pattern in ("jobs*", "registry*", "finished-*") for file in data(node).glob(pattern)]:
+            file.unlink()
+        (data(node) / "zero").write_text("0 0 0\n")
+        (data(node) / "seven").write_text("1 0 0\n")
+
+
 @contextmanager
-def upgraded(count: int = 3, **settings):
+def upgraded(count: int = 3, prepare=None, **settings):
+    """`prepare` gets the first node, and writes the old keys of a database to its number plus 15."""
     with planned(count, **settings) as cluster:
-        for node in cluster.nodes:
+        for node in cluster.nodes if PREVIOUS or not prepare else []:
             make_upgraded(node)
-            if PREVIOUS:
-                node.program = Path(PREVIOUS)
+            node.program = Path(PREVIOUS or TRIBE)
         cluster.start()
-        for node in cluster.nodes if PREVIOUS else []:
-            assert node.stop() == 0
-            node.program = TRIBE
-            wait_until_all_is_well(node.start())
+        if prepare:
+            prepare(cluster["n1"])
+        if PREVIOUS:
+            for node in cluster.nodes:
+                assert node.stop() == 0
+                node.program = TRIBE
+                wait_until_all_is_well(node.start())
+        elif prepare:
+            forget_finish(cluster)
+            cluster.start()
         yield cluster
 
 

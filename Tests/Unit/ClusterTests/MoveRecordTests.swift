@@ -59,18 +59,9 @@ struct MoveRecordTests {
         #expect(MovePlan(json: Array("15".utf8)) == nil)
     }
 
-    @Test func aCacheIsHeldUnderItsNewNumberUnlessTheFixedPlanSparesIt() {
-        var record = MoveRecord(.waiting)
-        func held() -> [Int] { DatabaseNumber.all.filter(record.holds).map(\.index) }
-        #expect(held() == Array(1...7))
-        update(&record)
-        #expect(held() == [])
-        update(&record, isOpen: true, plan: plan(caches: [1, 7]))
-        #expect(held() == Array(1...7) + Array(16...22))
-        update(&record, isOpen: true, plan: plan(caches: [1, 7], emptied: [7], fixedAt: 5))
-        #expect(held() == Array(1...7) + Array(17...22))
-        update(&record, isOpen: true, hasMoved: true)
-        #expect(held() == [])
+    @Test func onlyAFixedPlanSparesACacheAndNotOneThatItEmpties() {
+        #expect(DatabaseID.caches.filter(plan(caches: [1, 7]).spares).isEmpty)
+        #expect(DatabaseID.caches.filter(plan(caches: [1, 7], emptied: [7], fixedAt: 5).spares).map(\.index) == [1])
     }
 
     @Test func theFileIsOneLine() {

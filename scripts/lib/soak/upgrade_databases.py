@@ -46,7 +46,7 @@ def unfinished(previous: Path, logs: Path) -> Iterator[tuple[Cluster, list[Membe
 
 
 def databases_move(previous: Path, logs: Path) -> Iterator[str]:
-    """The finish moves database 1 to disk while clients write there, and keeps database 2 as a cache."""
+    """The finish moves database 1 to disk while clients try to write there, and keeps database 2 as a cache."""
     with unfinished(previous, logs) as (cluster, nodes):
         first = nodes[0]
         for database in (MOVING, OLD_CACHE):
@@ -58,7 +58,6 @@ def databases_move(previous: Path, logs: Path) -> Iterator[str]:
         durable = [StrictWriter(node, MOVING) for node in nodes]
         writers = durable + [StrictWriter(node, NEW_CACHE) for node in nodes]
         with writing(writers):
-            wait_for_writes(writers)
             if (finish := first.finish("--cache", str(OLD_CACHE))).returncode:
                 raise RuntimeError(f"the finish was refused: {finish.stderr}")
             cluster.wait_until_settled()

@@ -94,7 +94,7 @@ class Writer:
 
 
 class StrictWriter(Writer):
-    """Keeps one connection. Its loss is a fault, and so is any error."""
+    """Keeps one connection. Its loss is a fault, and so is any error but LOADING before the first write."""
 
     def run(self, end: Event) -> None:
         try:
@@ -107,7 +107,9 @@ class StrictWriter(Writer):
             raise RuntimeError(f"a client of database {self.database} has lost {self.node.id}") from error
 
     def judge(self, reply: object) -> Outcome:
-        return Outcome.WRONG if isinstance(reply, Error) else Outcome.DONE
+        if not isinstance(reply, Error):
+            return Outcome.DONE
+        return Outcome.REFUSED if reply.code == "LOADING" and not self.acknowledged_count else Outcome.WRONG
 
 
 @contextmanager

@@ -7,7 +7,7 @@ package import Reactor
 package struct MovePlan: Equatable, Sendable {
     /// The databases that stay caches. Their durable counterparts begin empty.
     package var caches = CacheSet()
-    /// Those of `caches` that are emptied, because clients still use their old number.
+    /// Those of `caches` that are emptied. Only the previous release makes such a plan.
     package var emptied = CacheSet()
     /// The databases that had keys at the finish.
     package var filled = CacheSet()

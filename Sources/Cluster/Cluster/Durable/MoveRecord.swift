@@ -55,15 +55,6 @@ package struct MoveRecord: Equatable, Sendable {
         if stage.isGateOpen, !plan.isFixed, let latest = news.plan { plan = latest }
     }
 
-    /// Whether commands for this number have to wait for the move of databases 1 to 7. A waiting node does not know yet
-    /// what an old number means.
-    package func holds(_ number: DatabaseNumber) -> Bool {
-        guard holdsAny, let cache = number.cache else { return false }
-        return number.isOld || (stage == .closed && !plan.spares(cache))
-    }
-
-    package var holdsAny: Bool { stage == .waiting || stage == .closed }
-
     private mutating func updateStage(with news: News, now: WallTime) {
         if stage.isGateOpen, manifestID != news.manifestID { self = MoveRecord(.waiting) }
         if news.hasMoved {

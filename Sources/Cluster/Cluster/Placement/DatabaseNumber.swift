@@ -1,8 +1,6 @@
 /// The number by which a Redis client names a database: 0 to 15 are durable, and 16 to 22 are caches. A default Redis
 /// has no database above 15, so no application lands in a cache by accident.
-///
-/// It differs from the `DatabaseID` that the keys are stored under, and what it means depends on the node.
-/// `LiveSettings.database` says which database it selects, and `LiveSettings.number` leads back.
+/// It differs from the `DatabaseID` that the keys are stored under.
 package struct DatabaseNumber: Hashable, Sendable, CustomStringConvertible {
     package static let count = 23
     package static var zero: DatabaseNumber { DatabaseNumber(unchecked: 0) }
@@ -23,16 +21,13 @@ package struct DatabaseNumber: Hashable, Sendable, CustomStringConvertible {
 
     package var index: Int { Int(value) }
 
-    /// Whether it is one of 1 to 7, which select the caches until they have moved (durable rule: second move).
+    /// Whether it is one of 1 to 7, whose keys are in the caches until they have moved (durable rule: second move).
     package var isOld: Bool { (1...7).contains(value) }
 
     /// Whether it is one of 16 to 22.
     package var isCache: Bool { value > Self.cacheOffset }
 
-    /// The cache that has this as its old or its new number.
-    package var cache: DatabaseID? {
-        isOld ? DatabaseID(stored: value) : isCache ? DatabaseID(stored: value - Self.cacheOffset) : nil
-    }
+    package var database: DatabaseID { DatabaseID(selectedBy: self) }
 
     package var description: String { "\(value)" }
 }

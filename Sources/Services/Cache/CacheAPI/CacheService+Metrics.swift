@@ -21,10 +21,11 @@ extension CacheService {
         var family = MetricFamily(
             MetricName.databaseEntries, .gauge, "Entries of the HTTP cache, or of a Redis database that is a cache.")
         let live = LoopParts.of(loop).node.live
-        filledCaches = DatabaseID.caches.filter { cache in shards.contains { $0[cache.index] > 0 } }
         func count(_ database: DatabaseID) -> Int { shards.reduce(0) { $0 + $1[database.index] } }
         family.add(count(.httpCache), ("database", MetricName.httpCacheLabel))
-        for cache in filledCaches { family.add(count(cache), ("database", "\(live.number(of: cache))")) }
+        for cache in DatabaseID.caches where count(cache) > 0 {
+            family.add(count(cache), ("database", "\(live.number(of: cache))"))
+        }
         return family
     }
 

@@ -18,8 +18,6 @@ package actor CacheService: NodeService {
     /// One for each `DatabaseMove`, in their order. Empty until the service has started, and without a data directory.
     private(set) var keepers: [MoveKeeper] = []
     private let recordsAtStart: [MoveRecord]
-    /// The caches of Redis clients that had keys when the metrics were last gathered.
-    var filledCaches: [DatabaseID] = []
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
     /// registry. Nil if there was no restore.
     private(set) var lastRestore: RegistryVersion?

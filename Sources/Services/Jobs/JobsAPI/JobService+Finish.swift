@@ -12,7 +12,6 @@ private struct FinishRequest: Sendable {
     let isConfirmed: Bool
     /// Nil if the caller may not know that keys move.
     let caches: CacheSet?
-    let isForced: Bool
     let author: String
 }
 
@@ -54,10 +53,10 @@ extension JobService.Parts {
             throw Problem(
                 .conflict,
                 "The finish moves the keys of Redis databases 1 to 7 to disk, unless the field `caches` names them. "
-                    + "Use the command of \(TribeVersion.text), which asks about each.")
+                    + "Use the command of \(TribeVersion.text), which shows them.")
         }
         let caches = request.caches ?? CacheSet()
-        let plan = try await mover.propose(caches: caches, isForced: request.isForced, sizes: sizes)
+        let plan = try await mover.propose(caches: caches, sizes: sizes)
         guard request.isConfirmed else { return FinishAnswer(isFinished: false, sizes: sizes) }
 
         try await recordFinish(moving: plan, manifestID: id, by: request.author)
@@ -143,10 +142,10 @@ enum UpgradeHandlers {
     private static func read(_ fields: inout JSONFields, _ author: String) -> FinishRequest? {
         let isConfirmed = fields.required("confirm", .boolean)
         let caches = fields.optional("caches", .array(of: .integer(in: 1...7), countMax: 7)) as [Int]?
-        let isForced = fields.optional("force", .boolean) ?? false
+        // The command of the previous release always sends it.
+        _ = fields.optional("force", .boolean)
         return isConfirmed.map {
-            FinishRequest(
-                isConfirmed: $0, caches: caches.map(CacheSet.init(oldNumbers:)), isForced: isForced, author: author)
+            FinishRequest(isConfirmed: $0, caches: caches.map(CacheSet.init(oldNumbers:)), author: author)
         }
     }
 

@@ -61,8 +61,7 @@ extension Operation {
                 .optional(
                     "caches", .array(.integerWithin(1...7)),
                     "The databases whose keys stay in the cache, as 16 to 22. Required while 1 to 7 have keys."),
-                .optional(
-                    "force", .boolean, "true: empty those caches that clients still use under their old number."),
+                .optional("force", .boolean, "Ignored."),
             ]),
             "Whether to do it."),
         answers: [

@@ -69,8 +69,9 @@ package final class LiveSettings: Sendable {
     /// Whether the cache may hold keys of database 0. No client may reach it then, because it has no terms.
     package var hasOldData: Bool { zeroStage.hasOldKeys }
 
-    /// Whether 1 to 7 are second names for the caches 16 to 22.
-    package var hasOldNumbers: Bool { sevenStage.hasOldKeys }
+    /// Whether this node's clients are kept from the database, as one of 1 to 7 or 16 to 22, whose keys have yet to be
+    /// told apart (durable rule: second move).
+    package func awaitsMove(_ database: DatabaseID) -> Bool { database.oldNumber.isOld && sevenStage.hasOldKeys }
 
     /// Whether gate 15 is known to be shut, so that the cluster keeps the defaults of job tables 11.
     package var awaitsTables12: Bool { sevenStage == .cache }
@@ -87,16 +88,10 @@ package final class LiveSettings: Sendable {
         set { jobManifest.store(newValue, ordering: .relaxed) }
     }
 
-    /// The database that a client means by this number.
-    package func database(_ shown: DatabaseNumber) -> DatabaseID {
-        DatabaseID(shown, hasOldNumbers: hasOldNumbers)
+    /// The number that listings and events show. Until the move, nodes of the previous release serve a cache as 1 to 7.
+    package func number(of stored: DatabaseID) -> DatabaseNumber {
+        sevenStage.hasOldKeys ? stored.oldNumber : stored.shown
     }
-
-    /// The number under which listings and metrics show the database.
-    package func number(of stored: DatabaseID) -> DatabaseNumber { hasOldNumbers ? stored.oldNumber : stored.shown }
-
-    /// Whether Redis clients reach the database. Otherwise its number selects its durable counterpart.
-    package func isSelectable(_ stored: DatabaseID) -> Bool { database(stored.shown) == stored }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.
     package func adopt(_ settings: NodeSettings) {

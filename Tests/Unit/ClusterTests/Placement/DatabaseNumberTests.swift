@@ -2,20 +2,17 @@ import Cluster
 import Testing
 
 struct DatabaseNumberTests {
-    private func selected(hasOldNumbers: Bool) -> [DatabaseID] {
-        DatabaseNumber.all.map { DatabaseID($0, hasOldNumbers: hasOldNumbers) }
-    }
+    private let selected = DatabaseNumber.all.map(\.database)
 
     /// Keys, snapshots and backups hold the stored numbers, so they must never change.
     @Test func numbersSelectTheDatabasesThatReleasesStoredThemIn() {
-        let fromEight = Array(16...23) + Array(1...7)
-        #expect(selected(hasOldNumbers: true).map(\.index) == [24] + Array(1...7) + fromEight)
-        #expect(selected(hasOldNumbers: false).map(\.index) == Array(24...31) + fromEight)
+        #expect(selected.map(\.index) == Array(24...31) + Array(16...23) + Array(1...7))
     }
 
     @Test func aDatabaseIsShownByTheNumberThatSelectsIt() {
-        #expect(selected(hasOldNumbers: false).map(\.shown) == DatabaseNumber.all)
-        #expect(selected(hasOldNumbers: true).map(\.oldNumber.index) == Array(0...15) + Array(1...7))
+        #expect(selected.map(\.shown) == DatabaseNumber.all)
+        #expect(selected.map(\.oldNumber.index) == Array(0...15) + Array(1...7))
+        #expect(DatabaseID.allStored.filter { !$0.isSelectable }.map(\.index) == [0] + Array(8...15))
     }
 
     @Test func databasesZeroToEightShareTheirHomeButNoPartition() {

@@ -17,9 +17,6 @@ extension CacheService {
                     .databaseFull, "\(MemoryLimits.neverEvictedWarningPercent)", "\(large.shown)", large.crowdingAdvice)
             )
         }
-        if !filledCaches.isEmpty, keepers.last?.record.stage == .cache {
-            diagnostics.append(Diagnostic(.databasesInMemory, Self.list(filledCaches.map(\.oldNumber.value))))
-        }
         return diagnostics + keepers.flatMap(\.diagnostics)
     }
 

@@ -18,7 +18,7 @@ enum PrefixSurvey {
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let prefix = exchange[CacheListing.prefix] ?? []
-        let database = exchange[database].map { service.node.live.database(DatabaseNumber.all[$0]) } ?? .httpCache
+        let database = exchange[database].map { DatabaseNumber.all[$0].database } ?? .httpCache
         var filter = KeyFilter()
         filter.prefix = prefix
         filter.permitted = service.boundToken(of: exchange)?.keys

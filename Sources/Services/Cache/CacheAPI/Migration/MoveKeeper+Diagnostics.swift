@@ -8,10 +8,10 @@ extension MoveKeeper {
         var diagnostics: [Diagnostic] = []
         switch (move, record.stage) {
         case (.zero, .waiting): diagnostics.append(Diagnostic(.databaseZeroWaits, "0 to 15"))
-        case (.oneToSeven, .waiting), (.oneToSeven, .cache):
-            if node.live.zeroStage == .moved, record.stage == .waiting || doubtsStage {
-                diagnostics.append(Diagnostic(.databaseZeroWaits, "1 to 7"))
-            }
+        case (.oneToSeven, .waiting):
+            if node.live.zeroStage == .moved { diagnostics.append(Diagnostic(.databaseZeroWaits, "1 to 7")) }
+        case (.oneToSeven, .cache):
+            if node.live.zeroStage == .moved { diagnostics.append(Diagnostic(.databasesInMemory)) }
         case (.zero, .cache), (.zero, .closed):
             let older = cluster.incompatiblePeers
             diagnostics.append(

@@ -22,7 +22,7 @@ extension MoveKeeper {
         return sizes
     }
 
-    func propose(caches: CacheSet, isForced: Bool, sizes: [DatabaseID: DurableSize]) async throws -> MovePlan {
+    func propose(caches: CacheSet, sizes: [DatabaseID: DurableSize]) async throws -> MovePlan {
         let (reports, missing) = await gatherReports(staying: caches)
         let unready = missing + reports.filter { $0.value.stage == .waiting }.keys
         guard unready.isEmpty else {
@@ -32,22 +32,10 @@ extension MoveKeeper {
         var plan = MovePlan()
         plan.caches = caches
         plan.filled = CacheSet(sizes.filter { $0.value.keys > 0 }.map(\.key))
-        let uses = Set(reports.values.flatMap(\.oldNumberUses)).filter { caches.contains($0.cache) }
-        plan.emptied = CacheSet(uses.map(\.cache))
-        guard uses.isEmpty || isForced else { throw Problem(.conflict, Self.objection(to: uses)) }
 
         let moving = sizes.filter { !caches.contains($0.key) }.map(\.value.bytes)
         if let objection = Self.objection(toMoving: moving, reports) { throw Problem(.conflict, objection) }
         return plan
-    }
-
-    private static func objection(to uses: Set<OldNumberUse>) -> String {
-        let sentences = CacheSet(uses.map(\.cache)).members.map { cache in
-            let clients = uses.filter { $0.cache == cache }.map(\.client).sorted().joined(separator: ", ")
-            return "Database \(cache.oldNumber) was used under that number in the last minute, by \(clients). End "
-                + "their URL with /\(cache.shown), or their deletions would miss the cache."
-        }
-        return sentences.joined(separator: " ") + " Then wait a minute. With --force, such a cache is emptied instead."
     }
 
     /// - Parameter sizes: the bytes of each database that moves.

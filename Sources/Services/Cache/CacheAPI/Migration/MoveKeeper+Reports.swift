@@ -20,8 +20,6 @@ extension MoveKeeper {
         // A compaction writes a second copy of a database before the first goes.
         let diskRoom = (free - (await service.settings.jobs.diskReserve)) / 2
         let isLoaded = Self.eightToFifteen.allSatisfy { served.contains($0) && !service.durableReports[$0].isCold }
-        let uses = await node.loopSet.gather { $0.databaseFronts.flatMap(\.oldNumberUses) }
-        let isQuiet = await isQuiet()
 
         let neverEvicted = max(0, cache.account.neverEvicted - moving)
         let newest = WallTime(milliseconds: cache.shards.map(\.newestVersionTime).max() ?? 0)
@@ -29,8 +27,7 @@ extension MoveKeeper {
             stage: record.stage, manifestID: record.manifestID, isPrepared: isLoaded && !snapshots.lacksOldKeys,
             isQuiet: isQuiet, room: max(0, cache.account.limits.neverEvictedMaxOfLarge - neverEvicted),
             diskRoom: max(0, diskRoom - node.durableBytes.load(ordering: .relaxed)), budget: cache.account.budget,
-            neverEvicted: neverEvicted, time: max(loop.now, newest),
-            oldNumberUses: Array(Set(uses.joined()).prefix(MoveReport.usesMax)))
+            neverEvicted: neverEvicted, time: max(loop.now, newest))
     }
 
     /// The reports of all nodes that answer, this one included. A node that has left the roster may still have clients.

@@ -39,10 +39,6 @@ final class MoveKeeper: @unchecked Sendable {
     private var mayHaveLostKeys: Bool
     /// The sources that had keys at the finish, and none after such a crash.
     private(set) var lost: [DatabaseID] = []
-    /// Whether this node has heard since its start if its cluster has opened the gate. Its disk may be an old image.
-    private var hasHeardCluster = false
-    /// The record that the fronts were last given.
-    private var shown: MoveRecord?
     /// Whether the caches were empty when the node met a manifest whose move has ended. Nil until then.
     private var wasEmpty: Bool?
     /// Whether this node has made sure that all linked nodes know the fixed plan.
@@ -84,13 +80,11 @@ final class MoveKeeper: @unchecked Sendable {
     var loop: EventLoop { cluster.loop }
 
     /// Whether the sources can no longer change through this node, even if it restarts.
-    func isQuiet() async -> Bool {
+    var isQuiet: Bool {
         guard record.stage == .closed else { return false }
         switch move {
         case .zero: return loop.monotonicNow >= quietAt && !snapshots.lacksOldKeys
-        case .oneToSeven:
-            guard saved.stage == .closed else { return false }
-            return await node.loopSet.gather { $0.databaseFronts.allSatisfy(\.isQuiet) }.allSatisfy(\.self)
+        case .oneToSeven: return saved.stage == .closed
         }
     }
 
@@ -99,23 +93,6 @@ final class MoveKeeper: @unchecked Sendable {
         guard move == .oneToSeven else { return applyStageOfZero() }
         node.cache.account.hasMoved = record.stage == .moved
         serve(record.stage == .moved ? move.sources.map(\.durable) : [])
-        updateFronts()
-    }
-
-    /// Whether the stage is `cache`, but that of the cluster may not be. A write to database 1 would then be lost in
-    /// cache 16.
-    var doubtsStage: Bool {
-        guard move == .oneToSeven, record.stage == .cache else { return false }
-        return !hasHeardCluster || (manifestID == nil && cluster.registry.view.hasEverEnded(move))
-    }
-
-    private func updateFronts() {
-        let record = doubtsStage ? MoveRecord(.waiting) : record
-        guard move == .oneToSeven, record != shown else { return }
-        shown = record
-        for loop in node.loopSet.loops {
-            loop.executeHereOrThere { for front in loop.databaseFronts { front.adopt(record) } }
-        }
     }
 
     func serve(_ databases: [DatabaseID]) {
@@ -131,7 +108,7 @@ extension MoveKeeper: MoveKeeping {
     func reconcile(manifestID: UInt64?) {
         self.manifestID = manifestID
         if let manifestID, record.stage != .moved || record.manifestID != manifestID { updateRecord(manifestID) }
-        if move == .oneToSeven, record.stage == .cache { reconcileUnfinished() }
+        if move == .oneToSeven, record.stage == .cache { checkIfEmpty() }
         guard !isWorking, hasWork else { return }
         isWorking = true
         loop.run { [self] in await work() }
@@ -141,13 +118,7 @@ extension MoveKeeper: MoveKeeping {
 
     private var isRegistryComplete: Bool { cluster.registry.peers.map { $0.isCaughtUp && !$0.isComparing } ?? false }
 
-    private func reconcileUnfinished() {
-        let snapshot = cluster.view.snapshot
-        // The survivor of two serves its cache, and has nobody to ask.
-        let isSurvivor = snapshot.members.count == 2 && snapshot.isJoined && snapshot.links.isEmpty
-        hasHeardCluster = hasHeardCluster || isRegistryComplete || isSurvivor
-        updateFronts()
-
+    private func checkIfEmpty() {
         // Soon the caches get copies of the other side's entries, which are not this node's to guard.
         guard wasEmpty == nil, cluster.registry.view.hasEverEnded(move) else { return }
         wasEmpty = false
@@ -174,8 +145,7 @@ extension MoveKeeper: MoveKeeping {
 
     private var hasWork: Bool {
         guard record == saved, !isRegistryBehind else { return true }
-        // No event says that the registry is complete, so the task looks.
-        if move == .oneToSeven, record.stage == .cache { return !hasHeardCluster }
+        if move == .oneToSeven, record.stage == .cache { return false }
         return record.stage != .moved && manifestID != nil
     }
 
@@ -213,7 +183,7 @@ extension MoveKeeper: MoveKeeping {
         try await saveRecord()
 
         if move == .zero, record.stage == .cache { try await openGate() }
-        if isMover, manifestID == record.manifestID, await isQuiet() { try await moveKeys() }
+        if isMover, manifestID == record.manifestID, isQuiet { try await moveKeys() }
     }
 
     private func saveRecord() async throws {

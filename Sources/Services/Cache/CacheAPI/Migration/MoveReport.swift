@@ -4,7 +4,7 @@ import Reactor
 /// A node's answer to `PeerQuestion.move`.
 ///
 ///     stage 1 | manifest id 8 | has disk 1 | is prepared 1 | is quiet 1 | room 8
-///     disk room 8 | budget 8 | never evicted 8 | time 8 | list of (cache 1 | client)
+///     disk room 8 | budget 8 | never evicted 8 | time 8 | a list, which is empty or not read
 struct MoveReport: Equatable, Sendable {
     var stage: MoveStage
     var manifestID: UInt64
@@ -21,10 +21,6 @@ struct MoveReport: Equatable, Sendable {
     var neverEvicted = 0
     /// No entry on this node is newer.
     var time = WallTime.zero
-    var oldNumberUses: [OldNumberUse] = []
-
-    /// Each loop names a few clients of each cache, and further ones are left out.
-    static let usesMax = 256
 
     /// Whether the sources of this manifest's move can no longer change through this node.
     func hasClosed(_ id: UInt64) -> Bool { manifestID == id && (isQuiet || stage == .moved) }
@@ -36,10 +32,7 @@ struct MoveReport: Equatable, Sendable {
         for flag in [true, isPrepared, isQuiet] { writer.append(flag) }
         for count in [room, diskRoom, budget, neverEvicted] { writer.append(count: count) }
         writer.append(time)
-        writer.append(list: oldNumberUses) { writer, use in
-            writer.append(use.cache.number)
-            writer.append(data: Array(use.client.utf8))
-        }
+        writer.append(list: [UInt8]()) { $0.append($1) }
         return writer.bytes
     }
 
@@ -59,9 +52,6 @@ struct MoveReport: Equatable, Sendable {
         report.budget = try reader.count()
         report.neverEvicted = try reader.count()
         report.time = try reader.time()
-        report.oldNumberUses = try reader.list(max: usesMax) { reader throws(WireError) in
-            try OldNumberUse(of: DatabaseID(&reader), by: String(decoding: reader.data(), as: UTF8.self))
-        }
         return report
     }
 }

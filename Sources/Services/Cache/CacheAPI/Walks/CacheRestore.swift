@@ -70,7 +70,7 @@ package final class CacheRestore: RestoreSink {
                 if place?.isNeverEvicted == true { neverEvictedSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if place.database.hasOnePartition, !node.live.isSelectable(place.database), !place.isNeverEvicted {
+            if place.database.hasOnePartition, !place.database.isSelectable, !place.isNeverEvicted {
                 continue
             }
             let entry = Entry(bytes: bytes, place: place)
@@ -90,7 +90,7 @@ package final class CacheRestore: RestoreSink {
     /// Nil unless the entry belongs in a durable database.
     private func rank(of place: CacheShard.EntryPlace) -> MoveRank? {
         guard place.database.hasOnePartition else { return moving.contains(place.database) ? place.moveRank : nil }
-        return node.live.isSelectable(place.database) ? nil : .kept
+        return place.database.isSelectable ? nil : .kept
     }
 
     /// Holds no more than could be stored. Returns the excess, which is taken from the last rank first.

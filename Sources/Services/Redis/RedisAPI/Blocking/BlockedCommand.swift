@@ -120,28 +120,6 @@ final class BlockedCommand: @unchecked Sendable {
         if state != .trying { finish(reply) }
     }
 
-    var isBetweenTries: Bool { isBlocked && state != .trying }
-
-    /// If the client's number now selects another database, hands over to a command that waits on there, with the same
-    /// deadline and the same stream ids. A try that is under way ends first.
-    @discardableResult
-    func followClient() -> Bool {
-        guard let client, state != .trying, case let target = client.session.database, target != database else {
-            return false
-        }
-        let list = list
-        let bound = QueuedCommand(command: command, list: command.words(list.arguments, in: target), database: target)
-        let next = BlockedCommand(
-            bound, call, client: client, executor: executor, under: requestContext, completion: completion)
-        next.since = since
-        next.deadline = deadline
-        stopWaiting()
-        client.blocked?.run = next
-        client.blocked?.sent.database = target
-        next.backOff()
-        return true
-    }
-
     /// A null says that no element came. A node that is cut off cannot know that, and its worker would look idle.
     private func timeOut() {
         let mayGuess = LoopParts.of(executor.loop).cluster.view.hasAliveMajority
@@ -217,7 +195,6 @@ extension BlockedCommand {
 
         if let interruption { return finish(interruption) }
         state = .waiting
-        if followClient() { return }
         if isRefused { return backOff() }
         // A wait that is answered at once leads to another try. Defer repeats, so that the stack does not grow.
         if isBlocked { advanceSoon() } else { advance() }
@@ -239,7 +216,7 @@ extension BlockedCommand {
         }
         let list = list
         let server = client.server
-        guard server.holds(command, list.arguments, client.session) || server.move.record.holds(client.session.number)
+        guard server.holds(command, list.arguments, client.session) || server.node.live.awaitsMove(database)
         else { return true }
         backOff()
         return false

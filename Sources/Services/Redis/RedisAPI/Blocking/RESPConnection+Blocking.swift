@@ -37,9 +37,9 @@ extension RESPConnection {
     }
 
     /// Whether it pops from several partitions of a cache in a cluster. A worker's next transaction would be refused
-    /// there, after the pop had taken its job. Until the finish, the caches serve what the previous release did.
+    /// there, after the pop had taken its job.
     private func popsApart(_ call: BlockingCall, _ arguments: Arguments) -> Bool {
-        guard mode.database.isCache, executor.hasOthers, !call.readsStreams, !server.move.isActive else { return false }
+        guard mode.database.isCache, executor.hasOthers, !call.readsStreams else { return false }
         return Set(call.indexes.map { executor.shard.partition(of: arguments[$0]) }).count > 1
     }
 

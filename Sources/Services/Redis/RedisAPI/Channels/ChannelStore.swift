@@ -13,7 +13,6 @@ struct ChannelStore: Sendable {
     static let keys = ChannelKeys.names
     /// Each append is announced on this channel of Redis.
     static let wakeChannel = "tribe:channels"
-    private static let database = ChannelKeys.database
     /// Milliseconds for which an event is kept.
     private static let ageMax = 86_400_000
 
@@ -70,7 +69,7 @@ struct ChannelStore: Sendable {
         guard node.settings.dataDir != nil || node.settings.isDevelopment else {
             throw Problem(.conflict, "Channels need a disk: give the node a dataDir.")
         }
-        return node.live.database(Self.database)
+        return ChannelKeys.database.database
     }
 
     private static func problem(_ error: CommandError) -> Problem {

@@ -41,8 +41,8 @@ struct Transfer: Sendable {
 
 extension Transfer {
     /// Returns nil unless the call is a MOVE or COPY to another database.
-    init?(_ command: Command, _ arguments: Arguments, from database: DatabaseID, _ live: LiveSettings) {
-        guard let other = command.target(of: arguments).map(live.database), other != database else { return nil }
+    init?(_ command: Command, _ arguments: Arguments, from database: DatabaseID) {
+        guard let other = command.target(of: arguments)?.database, other != database else { return nil }
         source = database.key(for: arguments[1])
         target = other.key(for: arguments[command.keys.last])
         if command.name == "move" {

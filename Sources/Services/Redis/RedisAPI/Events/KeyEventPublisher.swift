@@ -87,7 +87,7 @@ final class KeyEventPublisher {
         let key = event.key
         let stored = DatabaseID(of: key.span)
         // No Redis client reaches the HTTP cache.
-        guard hub.node.live.isSelectable(stored) else { return }
+        guard stored.isSelectable else { return }
         let database = hub.node.live.number(of: stored)
         let name = [UInt8](span: DatabaseID.name(of: key.span))
         if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }

@@ -226,12 +226,6 @@ extension PubSubHub {
             var count = 0
             let audiences = try subscriptions.audiences(of: message.channel, isSharded: message.isSharded)
             deliver(message, to: audiences, count: &count)
-            // Events travel under the old number, and the receiving node adds the new one.
-            if node.live.hasOldNumbers, let renamed = message.underNewNumber {
-                let others = try subscriptions.audiences(of: renamed.channel, isSharded: false)
-                let served = Set(audiences.compactMap(\.pattern))
-                deliver(renamed, to: others.filter { $0.pattern.map(served.contains) != true }, count: &count)
-            }
             dropSlowestIfOver()
             return .success(count)
         } catch {

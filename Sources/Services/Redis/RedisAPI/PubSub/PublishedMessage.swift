@@ -30,19 +30,6 @@ struct PublishedMessage: Sendable {
         }
     }
 
-    /// For a keyspace event of one of the databases 1 to 7, the same event under that cache's number from 16 on.
-    var underNewNumber: PublishedMessage? {
-        let index = "__keyspace@".utf8.count
-        guard !isSharded, channel.starts(with: "__keyspace@".utf8) || channel.starts(with: "__keyevent@".utf8),
-            channel.dropFirst(index + 1).starts(with: "__:".utf8),
-            let number = DatabaseNumber(exactly: Int64(channel[index]) - Int64(UInt8(ascii: "0"))), number.isOld,
-            let cache = number.cache
-        else { return nil }
-        var renamed = self
-        renamed.channel.replaceSubrange(index...index, with: cache.shown.description.utf8)
-        return renamed
-    }
-
     /// Bytes that every subscriber gets by reference.
     var sharedCount: Int {
         switch payload {

@@ -32,12 +32,8 @@ final class ClientSession: @unchecked Sendable {
     var readsCopies = false
     /// It has asked for the map of slots, as a client of Redis Cluster does.
     var isClusterClient = false
-    /// The number that the client or its token has chosen.
-    private(set) var number = DatabaseNumber.zero
-    /// The database that `number` selects.
-    var database = DatabaseID.durableZero
-    /// See `RESPConnection.noteUse`.
-    var isUseNoted = false
+    /// The database that the client or its token has chosen.
+    private(set) var database = DatabaseID.durableZero
     /// The client has chosen `database` itself, so logging in does not change it.
     var hasSelected = false
     /// The error of the last SELECT, if it failed. A client that ignores the reply would work in the wrong database, so
@@ -58,8 +54,8 @@ final class ClientSession: @unchecked Sendable {
     var requestContext: RequestContext { RequestContext(caller: caller, arrivedAt: arrivedAt, client: presence) }
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
-    var nextDatabase: DatabaseID { transaction?.selected?.database ?? database }
-    var nextNumber: DatabaseNumber { transaction?.selected?.number ?? number }
+    var nextDatabase: DatabaseID { transaction?.selected ?? database }
+    var number: DatabaseNumber { database.shown }
 
     /// Whether the client has selected any database but 0, and so must not be offered cluster mode: it would change to
     /// a cluster client, which selects nothing. Cluster clients never send SELECT, though their token may put them into
@@ -100,23 +96,8 @@ final class ClientSession: @unchecked Sendable {
     }
 
     /// In a transaction, it applies to the commands that are queued next.
-    func select(_ chosen: DatabaseNumber, _ live: LiveSettings) {
-        isUseNoted = false
-        guard transaction == nil else {
-            transaction?.selected = (chosen, live.database(chosen))
-            return
-        }
-        number = chosen
-        database = live.database(chosen)
-    }
-
-    /// Looks up again what the client's numbers select, also for the queued commands.
-    func followNumbers(_ live: LiveSettings) {
-        database = live.database(number)
-        guard var open = transaction.take() else { return }
-        for (index, number) in open.numbers.enumerated() { open.commands[index].database = live.database(number) }
-        open.selected = open.selected.map { ($0.number, live.database($0.number)) }
-        transaction = open
+    func select(_ chosen: DatabaseNumber) {
+        if transaction == nil { database = chosen.database } else { transaction?.selected = chosen.database }
     }
 
     /// Restores the initial state, for RESET.
@@ -129,7 +110,6 @@ final class ClientSession: @unchecked Sendable {
         isExemptFromEviction = false
         leavesNoTrace = false
         readsCopies = false
-        number = .zero
         database = .durableZero
         hasSelected = false
         databaseError = nil
@@ -139,8 +119,6 @@ final class ClientSession: @unchecked Sendable {
 /// Between MULTI and EXEC.
 struct OpenTransaction: Sendable {
     var commands: [QueuedCommand] = []
-    /// For each command, the client's number for its database.
-    var numbers: [DatabaseNumber] = []
     /// The size of the queued commands, in bytes.
     var byteCount = 0
     /// The part of that size that is charged to the budget.
@@ -148,7 +126,7 @@ struct OpenTransaction: Sendable {
     /// A command could not be queued: EXEC will refuse.
     var isBroken = false
     /// The database that a queued SELECT has chosen for the commands after it.
-    var selected: (number: DatabaseNumber, database: DatabaseID)?
+    var selected: DatabaseID?
 
     /// Limits on a transaction, since all queued commands stay in memory.
     static let bytesMax = 256 << 20
@@ -162,8 +140,6 @@ struct WatchedKeys: Sendable {
     private(set) var keys: [WatchedKey] = []
     /// The rate limit has refused a WATCH, so the next EXEC would run unguarded and must abort.
     var isIncomplete = false
-    /// A key may have moved to another database, so the next EXEC ends as if it had changed.
-    private(set) var isVoid = false
     private var names: Set<[UInt8]> = []
     private(set) var byteCount = 0
     /// The charge for the watched keys' memory.
@@ -177,11 +153,7 @@ struct WatchedKeys: Sendable {
     static let bytesMax = 8 << 20
 
     /// Nothing here can stop the next EXEC.
-    var isUnused: Bool { keys.isEmpty && !isIncomplete && !isVoid }
-
-    mutating func voidIfMoving() {
-        if keys.contains(where: { DatabaseID(of: $0.key.span).oldNumber.isOld }) { isVoid = true }
-    }
+    var isUnused: Bool { keys.isEmpty && !isIncomplete }
 
     /// Adds the keys that are not watched yet. Throws and adds none if they exceed the limits or `budget`.
     mutating func add(_ found: [WatchedKey], budget: any MemoryBudget) throws(CommandError) {

@@ -59,7 +59,7 @@ extension RESPConnection {
         case .token(let token):
             session.caller = .token(token)
             session.lostToken = nil
-            if !session.hasSelected { session.select(token.database, executor.node.live) }
+            if !session.hasSelected { session.select(token.database) }
             updateMode()
             updateSufficientRoles()
         case .wrong:

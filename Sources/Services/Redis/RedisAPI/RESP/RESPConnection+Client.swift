@@ -74,7 +74,7 @@ extension RESPConnection {
     func select(_ arguments: Arguments) throws(CommandError) {
         defer { updateMode() }
         do throws(CommandError) {
-            session.select(try arguments.database(1), executor.node.live)
+            session.select(try arguments.database(1))
             session.databaseError = nil
             session.hasSelected = true
         } catch {

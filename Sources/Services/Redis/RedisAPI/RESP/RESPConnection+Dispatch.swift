@@ -52,7 +52,7 @@ extension RESPConnection {
             return true
         }
 
-        // Old data, the only other cause of a refusal, makes the server special.
+        // The other causes of a refusal make the server special, or the mode not plain.
         if DatabaseID.isReserved(key) || plan.has(.copiesData), isRefused(index, arguments) { return true }
         calls.noteStart(of: index)
         guard
@@ -65,7 +65,9 @@ extension RESPConnection {
 
     @inline(never)
     private func isRefused(_ index: Int, _ arguments: Arguments) -> Bool {
-        guard let refusal = executor.refusal(of: table.commands[index], arguments) else { return false }
+        guard let refusal = executor.refusal(of: table.commands[index], arguments, in: mode.database) else {
+            return false
+        }
         reject(refusal, index)
         return true
     }

@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Web
@@ -34,9 +35,8 @@ extension RESPConnection {
             }
             _ = try executor.place(of: command.keys.indexes(in: arguments), in: arguments)
             try executor.checkQueueing(executor.bind(queued, session.caller), watched: session.watched.keys.first)
-            let number = session.nextNumber
             if command.name == "select" { try select(arguments) }
-            try session.transaction?.append(queued, in: number)
+            try session.transaction?.append(queued)
             replyInTurn { $0.simple("QUEUED") }
         } catch {
             if session.watched.keys.isEmpty {
@@ -88,7 +88,7 @@ extension RESPConnection {
         updateMode()
     }
 
-    func updateMode() { mode = SessionMode(of: session, concernsMove: concernsMove) }
+    func updateMode() { mode = SessionMode(of: session, awaitsMove: server.node.live.awaitsMove(session.database)) }
 
     private func begin() throws(CommandError) {
         guard session.transaction == nil else { throw CommandError("ERR MULTI calls can not be nested") }
@@ -107,7 +107,6 @@ extension RESPConnection {
         guard let transaction = session.transaction else { throw CommandError("ERR EXEC without MULTI") }
         let watched = session.watched.keys
         let isBroken = transaction.isBroken || session.watched.isIncomplete
-        let isVoid = session.watched.isVoid
         session.transaction = nil
         session.watched = WatchedKeys()
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
@@ -115,10 +114,6 @@ extension RESPConnection {
         guard !isBroken, session.caller.mayRun(transaction.commands) else {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
-        }
-        guard !isVoid else {
-            showToMonitors([], exec: exec, isDone: false)
-            return replyInTurn { $0.nullArray() }
         }
         let hasEffects = transaction.commands.haveEffects
         guard !refusesForAge(mayWrite: transaction.commands.contains(where: \.command.mayWrite), row: row),
@@ -183,13 +178,12 @@ extension Caller {
 }
 
 extension OpenTransaction {
-    mutating func append(_ queued: QueuedCommand, in number: DatabaseNumber) throws(CommandError) {
+    mutating func append(_ queued: QueuedCommand) throws(CommandError) {
         byteCount += queued.list.footprint
         guard commands.count < Self.commandsMax, byteCount <= Self.bytesMax else {
             throw CommandError("ERR a transaction has at most \(Self.commandsMax) commands of \(Self.bytesMax) bytes")
         }
         guard memory.grow(to: byteCount) else { throw .outOfMemory }
         commands.append(queued)
-        numbers.append(number)
     }
 }

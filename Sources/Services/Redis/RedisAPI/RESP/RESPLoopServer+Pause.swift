@@ -28,11 +28,6 @@ extension RESPLoopServer {
     func endPause() {
         pauseTimer?.stop()
         pause = nil
-        resumeHeld()
-    }
-
-    /// Each connection passes its command in again, which may hold it once more.
-    func resumeHeld() {
         let connections = held.values.sorted { $0.session.id < $1.session.id }
         held = [:]
         for connection in connections { connection.resumeAfterPause() }

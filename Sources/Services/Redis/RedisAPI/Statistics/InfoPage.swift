@@ -197,16 +197,15 @@ extension InfoPage {
     private var keyspace: [Line] {
         DatabaseNumber.all.compactMap { shown -> Line? in
             let number = shown.index
-            // A cache may have two numbers.
-            guard node.live.number(of: node.live.database(shown)) == shown else { return nil }
             // A node that neither serves a durable database nor is its standby knows only the number of keys.
-            let report = CacheService.of(node).durableReports[node.live.database(shown)]
+            let report = CacheService.of(node).durableReports[shown.database]
             let entries = max(sum { $0.databases[number].entries }, report.isServedHere ? 0 : report.size.keys)
             guard entries > 0 else { return nil }
             let expiring = sum { $0.databases[number].expiring }
             let left = sum { Double($0.databases[number].meanTimeLeft) * Double($0.databases[number].expiring) }
             return (
-                "db\(number)", "keys=\(entries),expires=\(expiring),avg_ttl=\(Int(left / Double(max(expiring, 1))))"
+                "db\(node.live.number(of: shown.database))",
+                "keys=\(entries),expires=\(expiring),avg_ttl=\(Int(left / Double(max(expiring, 1))))"
             )
         }
     }

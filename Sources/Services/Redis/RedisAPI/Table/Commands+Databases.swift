@@ -29,8 +29,8 @@ enum DatabaseCommands {
         let executor = LoopRedis.of(context.loop).executor
         do throws(CommandError) {
             let numbers = (try number(list.arguments, 1, "first"), try number(list.arguments, 2, "second"))
-            guard let first = DatabaseNumber(exactly: numbers.0).map(context.node.live.database),
-                let second = DatabaseNumber(exactly: numbers.1).map(context.node.live.database)
+            guard let first = DatabaseNumber(exactly: numbers.0)?.database,
+                let second = DatabaseNumber(exactly: numbers.1)?.database
             else {
                 throw .noSuchDatabase
             }

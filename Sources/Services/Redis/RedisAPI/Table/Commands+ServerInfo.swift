@@ -73,7 +73,7 @@ struct ServerReading: Sendable {
         usedPeak = resp.usedPeak
         let shard = parts.executor.shard
         cache = shard.assumeIsolated { $0.statistics }
-        databases = DatabaseNumber.all.map(parts.executor.node.live.database).map { database in
+        databases = DatabaseNumber.all.map(\.database).map { database in
             shard.assumeIsolated { $0.statistics(of: database) }
         }
     }

@@ -71,10 +71,10 @@ extension UpstashFront {
             throw .stringTooLong
         }
 
-        guard command.target(of: arguments).map(node.live.database) ?? database == database else {
+        guard command.target(of: arguments)?.database ?? database == database else {
             throw .noSuchDatabase
         }
-        if let refusal = executor.refusal(of: command, arguments) { throw refusal }
+        if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
         executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command
     }

@@ -29,11 +29,6 @@ final class UpstashFront: HTTPFallback, @unchecked Sendable {
     /// The open event streams, and the timer that keeps their connections from looking idle.
     var streams: [SubscriberID: UpstashEvents] = [:]
     var heartbeat: LoopTimer?
-    /// The requests that wait for the move of databases 1 to 7, the oldest first, and the one that is being resumed.
-    var held: [HeldRequest] = []
-    var resumed: HeldRequest?
-    /// The requests that the move waits for.
-    var unsettled: [(exchange: HTTPExchange, startedAt: UInt64)] = []
     /// The prefix of this node's sync tokens.
     let syncTokenPrefix: [UInt8]
 
@@ -159,45 +154,41 @@ extension UpstashFront {
     func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
         do throws(CommandError) {
             let format = try UpstashFormat(exchange.head)
-            let number = try number(of: exchange)
-            let database = node.live.database(number)
+            let database = try database(of: exchange)
             let form = form(of: exchange.head)
             if form != .path, refusesAsLink(exchange) { return }
             switch form {
             case .command:
                 try reader.readCommand(body)
-                if isCommandHeld(exchange, in: number) { return try hold(exchange, body: body) }
                 run(exchange, format, in: database)
             case .path:
                 if try openEvents(exchange) { return }
                 let head = exchange.head
                 try reader.readPath(head.commandPath, query: head.query, body: body, blob: exchange.body)
                 if exchange.head.method.isSafe, !isReadOnly(exchange.head), isChange, refusesAsLink(exchange) { return }
-                if isCommandHeld(exchange, in: number) { return try hold(exchange, body: body) }
                 run(exchange, format, in: database)
             case .pipeline:
                 guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
                 let batch = try reader.readBatch(body)
-                if isHeld(batch, of: exchange, in: number) { return try hold(exchange, body: body) }
                 countCalls(batch, of: exchange, in: database)
                 UpstashPipeline(batch, exchange, format, in: database, front: self).runCommands()
             case .transaction:
                 let batch = try reader.readTransaction(body)
-                if isHeld(batch, of: exchange, in: number) { return try hold(exchange, body: body) }
                 countCalls(batch, of: exchange, in: database)
                 runTransaction(batch, exchange, format, in: database)
             }
-            noteBegun(exchange)
         } catch {
             answerError(exchange, error)
         }
     }
 
     /// The database that the URL names, or else the default of the caller's token.
-    private func number(of exchange: HTTPExchange) throws(CommandError) -> DatabaseNumber {
+    private func database(of exchange: HTTPExchange) throws(CommandError) -> DatabaseID {
         guard !executor.node.live.hasOldData else { throw .loading }
         let head = exchange.head
-        return try UpstashPath.database(in: head.path) ?? caller(of: exchange).database
+        let number = try UpstashPath.database(in: head.path) ?? caller(of: exchange).database
+        guard !node.live.awaitsMove(number.database) else { throw .moving }
+        return number.database
     }
 
     /// Runs the command whose words were read.

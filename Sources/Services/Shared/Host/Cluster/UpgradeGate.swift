@@ -164,7 +164,7 @@ package protocol MoveKeeping: AnyObject {
     /// The keys of each source, and the memory that they would take once moved.
     func weighSources() async throws -> [DatabaseID: DurableSize]
     /// Throws a `Problem` unless all sources but `caches` can move now.
-    func propose(caches: CacheSet, isForced: Bool, sizes: [DatabaseID: DurableSize]) async throws -> MovePlan
+    func propose(caches: CacheSet, sizes: [DatabaseID: DurableSize]) async throws -> MovePlan
 }
 
 extension Problem {

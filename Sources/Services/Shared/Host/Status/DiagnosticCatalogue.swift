@@ -113,10 +113,11 @@ extension DiagnosticKind {
             + "See [Old data](operations.md#old-data)")
     package static let databasesInMemory = DiagnosticKind(
         "databasesInMemory", .warns,
-        "keeps database … in the cache until the upgrade is finished, so a crash can still lose those keys",
+        "refuses databases 1 to 7 and 16 to 22, because the last upgrade was not finished: run `tribe upgrade finish` "
+            + "once all nodes run this release, or go back one release and finish there",
         remedy: "[finish the upgrade](operations.md#after-a-skipped-finish)")
     package static let databasesMoving = DiagnosticKind(
-        "databasesMoving", .degradesNode, "holds the commands of databases 1 to 7 until their keys are on disk…",
+        "databasesMoving", .degradesNode, "refuses databases 1 to 7 and 16 to 22 while their keys move to disk…",
         sets: .databaseRefuses, remedy: "wait, and start any node that it waits for")
     package static let databasesLostInMove = DiagnosticKind(
         "databasesLostInMove", .warns, "lost the keys of database … in a crash, before they had moved to disk",

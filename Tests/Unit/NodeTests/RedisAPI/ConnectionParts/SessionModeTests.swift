@@ -35,7 +35,7 @@ struct SessionModeTests {
     @Test func aSubscriberOfRESP3KeepsTheFastPath() throws {
         session.version = .three
         session.channelCount = 1
-        session.database = try #require(DatabaseID(stored: 3))
+        session.select(try #require(DatabaseNumber(exactly: 18)))
         let mode = SessionMode(of: session)
         #expect(mode.isPlain && mode.version == .three && mode.database == session.database)
     }

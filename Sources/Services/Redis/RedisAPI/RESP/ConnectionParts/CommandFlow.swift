@@ -4,7 +4,7 @@
 struct CommandFlow {
     /// A running command is holding up all later ones.
     private(set) var isWaiting = false
-    /// CLIENT PAUSE or a `MoveHold` holds the next command back.
+    /// CLIENT PAUSE holds the next command back.
     private(set) var isHeld = false
     private(set) var isEnded = false
 

@@ -11,9 +11,9 @@ struct SessionMode {
     let version: RESPVersion
     let database: DatabaseID
 
-    init(of session: ClientSession, concernsMove: Bool = false) {
+    init(of session: ClientSession, awaitsMove: Bool = false) {
         isPlainApartFromTransaction =
-            !concernsMove && !session.isConfinedToSubscriptions && !session.isMonitor && session.replyMode == .on
+            !awaitsMove && !session.isConfinedToSubscriptions && !session.isMonitor && session.replyMode == .on
             && session.databaseError == nil
         isPlain = isPlainApartFromTransaction && session.transaction == nil
         version = session.version
