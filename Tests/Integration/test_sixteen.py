@@ -103,10 +103,18 @@ def fill_with_hashes(redis) -> tuple[int, Error]:
     raise AssertionError("nothing was refused")
 
 
-@pytest.mark.parametrize("large, advice", [
-    (3, "If database 3 is a cache, end its URL with /18"),
-    (16, "Database 16 is too large. Give its hashes and sets a time to live")])
-def test_a_large_database_stops_first_and_is_named(large, advice):
+def test_a_cache_evicts_structures_without_a_deadline_and_leaves_database_0_its_room():
+    with running(1, loops=2) as cluster, connect(node := cluster["n1"], 16) as cache:
+        for number in range(3 * BUDGET // len(VALUE)):
+            assert cache.pipeline([("HSET", f"entry:{number}", "html", VALUE), ("SADD", "busy", number)]) == [1, 1]
+        assert cache.call("SCARD", "busy") == number + 1 and cache.call("DBSIZE") < number / 2
+        with connect(node) as redis:
+            assert fill_with_hashes(redis)[0] / BUDGET > 0.6
+        assert cache.pipeline([("MULTI",), ("HSET", "new", "html", VALUE), ("EXEC",)])[2] == [1]
+
+
+def test_a_large_database_stops_first_and_is_named():
+    large, advice = 3, "If database 3 is a cache, end its URL with /18"
     with running(1, loops=2) as cluster, connect(node := cluster["n1"], large) as first:
         stored, refusal = fill_with_hashes(first)
         assert 0.6 < stored / BUDGET < 2 / 3 and refusal.code == "OOM" and advice in refusal.text.decode()

@@ -266,6 +266,36 @@ def test_only_the_databases_that_are_named_stay_caches():
             assert "kept database 1, 3 as a cache" in refusal_of_finish(third, caches=caches)
 
 
+def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
+    def prepare(node):
+        for cache in (16, 17):
+            write(node, cache, [("RPUSH", number, "x" * 100_000) for number in range(100)])
+
+    def flood(node):
+        for number in range(600):
+            assert request(node, "PUT", f"/v1/cache/{number}", b"x" * 100_000).status < 300
+
+    with upgraded(1, prepare, loops=2) as cluster:
+        flood(node := cluster["n1"])
+        finish(node, "--cache", 2)
+        assert ask(node, ("DBSIZE",), number=1) + ask(node, ("DBSIZE",), number=17) == [100, 100]
+        wait_until(lambda: flood(node) or ask(node, ("DBSIZE",), number=17)[0] < 50, "the cache evicts lists", 30)
+        # Had they still counted as never evicted, half of this would be refused.
+        write(node, 8, [("SET", number, "x" * 100_000) for number in range(130)])
+        assert ask(node, ("DBSIZE",), number=1) == [100]
+
+
+def test_a_restore_puts_no_old_queue_into_a_cache(tmp_path):
+    lists = [("RPUSH", number, "x" * 100_000) for number in range(300)]
+    with upgraded(1, lambda node: write(node, 16, lists), cache={"memory": "64MiB"}) as cluster:
+        succeed(cluster["n1"], "backup", "--cache", tmp_path / "old")
+    with running(1) as cluster:
+        done = run(node := cluster["n1"], "restore", tmp_path / "old")
+        (stored,), (cached,) = (ask(node, ("DBSIZE",), number=number) for number in (1, 16))
+        assert done.returncode == 1 and f"{300 - stored} never-evicted entries" in done.stderr
+        assert stored > 200 and cached == 0
+
+
 def test_of_two_finishes_at_once_one_gets_its_choice_and_the_other_is_told():
     with upgraded(3, write_pages) as cluster, ThreadPoolExecutor() as pool:
         answers = [pool.submit(send, cluster[f"n{number}"], "POST", FINISH, {"confirm": True, "caches": [number]})

@@ -47,6 +47,7 @@ package actor CacheService: NodeService {
             try start.dataDirectory?.openRecord(of: $0) ?? MoveRecord(.moved)
         }
         let zero = recordsAtStart[0]
+        directory.account.hasMoved = recordsAtStart[1].stage == .moved
         // A load may overdraw the budget, which eviction then pays back.
         directory.spareOldKeys(zero.stage.hasOldKeys)
         loaded = SnapshotKeeper.load(start.dataDirectory, stage: zero.stage, into: directory, start.logger)
@@ -69,7 +70,6 @@ package actor CacheService: NodeService {
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         guard let data = begin.dataDirectory else {
             // It has nothing to move. The logs are in the job store, which is in memory then.
-            directory.account.hasMoved = true
             return replication.serve(DatabaseID.allDurable)
         }
         let snapshots = SnapshotKeeper(node, data, loaded, logger: begin.logger)

@@ -33,6 +33,9 @@ package final class CacheRestore: RestoreSink {
     private struct Entry {
         let bytes: [UInt8]
         let place: CacheShard.EntryPlace
+
+        /// Whether its cache takes it if the durable database has no room. A queue could be evicted there.
+        var mayBeDiverted: Bool { place.database.isCache && !place.isNeverEvicted }
     }
 
     private struct Deferred {
@@ -63,7 +66,10 @@ package final class CacheRestore: RestoreSink {
         var later: [MoveRank: [Entry]] = [:]
         let shard = node.cache.shards[0]
         for bytes in entries {
-            let place = shard.locate(ofEntry: bytes, at: (shard.loop.now + Self.travelTime).milliseconds)
+            var place = shard.locate(ofEntry: bytes, at: (shard.loop.now + Self.travelTime).milliseconds)
+            if place?.moveRank == .kept, moving.contains(where: { $0 == place?.database }) {
+                place?.isNeverEvicted = true
+            }
             if place == nil || place?.key != lastKey {
                 lastKey = place?.key
                 seen += 1
@@ -77,7 +83,7 @@ package final class CacheRestore: RestoreSink {
             if let rank = rank(of: place) { later[rank, default: []].append(entry) } else { now.append(entry) }
         }
         let excess = later.flatMap { putOff($1, $0) }
-        loadInPlace(now + excess.filter(\.place.database.isCache), completion: completion)
+        loadInPlace(now + excess.filter(\.mayBeDiverted), completion: completion)
     }
 
     private func begin(_ header: BackupHeader) {
@@ -122,7 +128,9 @@ package final class CacheRestore: RestoreSink {
         load(shares.mapValues { $0.map { CacheShard.madeDurable($0.bytes) } }) { [self] result in
             guard case .success(let absent) = result else { return completion(result.problem) }
             // A long structure is absent until its last part, so the cache gets all parts of one that does not fit.
-            let left = entries.filter { absent.contains($0.place.database.durable.key(for: $0.place.key.span)) }
+            let left = entries.filter {
+                $0.mayBeDiverted && absent.contains($0.place.database.durable.key(for: $0.place.key.span))
+            }
             loadInPlace(left) { [self] problem in
                 if let problem { completion(problem) } else { finish(completion: completion) }
             }

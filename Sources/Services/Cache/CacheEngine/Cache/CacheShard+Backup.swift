@@ -53,7 +53,7 @@ extension CacheShard {
         package let hasTags: Bool
         package let key: [UInt8]
         /// Whether the entry is exempt from eviction and has not expired.
-        package let isNeverEvicted: Bool
+        package var isNeverEvicted: Bool
         package let database: DatabaseID
         /// Nil unless this is an entry of a cache that a Redis client may have written.
         package let moveRank: MoveRank?
@@ -65,10 +65,11 @@ extension CacheShard {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
         let database = DatabaseID(of: parts.key)
+        let isNeverEvicted = account.neverEvicts(parts.kind, parts.deadlines, under: parts.key)
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
             key: Array(span: parts.key),
-            isNeverEvicted: parts.isNeverEvicted && (expiresAt == 0 || expiresAt > time), database: database,
+            isNeverEvicted: isNeverEvicted && (expiresAt == 0 || expiresAt > time), database: database,
             moveRank: database.hasOnePartition ? nil : MoveRank(parts, in: database))
     }
 

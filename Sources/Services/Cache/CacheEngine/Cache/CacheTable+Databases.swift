@@ -130,7 +130,6 @@ package struct DatabaseStatistics: Sendable {
 extension DatabaseID {
     /// What to do about this database if its never-evicted entries crowd out the others.
     package var crowdingAdvice: String {
-        guard isDurable else { return "Database \(shown) is too large. Give its hashes and sets a time to live" }
         let cache = Self.caches.first { $0.durable == self } ?? Self.caches[0]
         return "If database \(shown) is a cache, end its URL with /\(cache.shown)"
     }

@@ -102,6 +102,7 @@ extension CacheTable {
     }
 
     private enum Verdict {
+        /// It has left the queues of eviction.
         case gone
         case requeued
         /// The entry was skipped: its partition has another primary or was not selected, or the entry is spared.
@@ -125,6 +126,9 @@ extension CacheTable {
             return .foreign
         }
         evictor.noteCandidate(isSkipped: false)
+        // A server that joins an unfinished cluster may have got old queues before it knew that.
+        settleKeeping(key, ref)
+        guard !record.flags.isNeverEvicted else { return .gone }
         if record.isGone(now) {
             drop(ref, key, .expired, record.version)
             return .gone

@@ -117,6 +117,7 @@ extension CacheTable {
             }
             maintainCopy(localPartition, visits: Self.maintenanceMoves)
         }
+        if queues.unloggedBytes > 0, account.hasMoved { releaseSomeOldStructures() }
         evictor.maintain()
         charges.maybeReportFreedTrees()
         charges.noteGhosts(bytes: evictor.ghostBytes)
@@ -128,6 +129,17 @@ extension CacheTable {
             units -= spent
         }
         return closeUp() || units <= 0
+    }
+
+    /// Makes structures evictable that a cache has spared until the move of databases 1 to 7.
+    private mutating func releaseSomeOldStructures() {
+        var left = Self.maintenanceUnits
+        while left > 0 {
+            maintenance.releaseCursor = sweep(from: maintenance.releaseCursor, visits: &left) {
+                !$0.partitions.id(at: $1).isDurable && $0.partitions[$1].neverEvicted > 0
+            }
+            for ref in collected { settleKeeping(key(arena.record(ref).key), ref) }
+        }
     }
 
     /// Compacts pages when much of their space is free. Returns true if work remains.

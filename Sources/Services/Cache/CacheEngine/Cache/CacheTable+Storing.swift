@@ -25,7 +25,7 @@ extension CacheTable {
             blobBytes = bytes.count + Blob.overhead
         }
         guard hasReservedRoom || fits(shape, value) else { throw .tooLarge }
-        if Self.isNeverEvicted(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
+        if account.neverEvicts(metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database) {
             try checkRoomToKeep(neverEvictedGrowth(shape, valueLength: value.count, over: ref), in: key.database)
         }
         var ref = ref
@@ -89,7 +89,7 @@ extension CacheTable {
         guard let ref = arena.allocate(sizeClass) else { throw .full }
         updatePageCharge()
         fill(ref, key, value, metadata, shape, version, flags: .live)
-        arena.record(ref).flags.isNeverEvicted = Self.isNeverEvicted(
+        arena.record(ref).flags.isNeverEvicted = account.neverEvicts(
             metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database)
         let keyHash = key.sharedHash
         let localPartition = partitions.localPartition(of: key.partition)

@@ -39,7 +39,7 @@ extension CacheTable {
         if record.isStructure { hasTouchedStructure = true }
         if record.flags.hasTree { openJournal(key, record) } else { noteEdit(key, record, nil, version: version) }
         if !record.flags.isNeverEvicted,
-            Self.isNeverEvicted(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database)
+            account.neverEvicts(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database)
         {
             try checkRoomToKeep(footprint(ref), in: key.database)
         }

@@ -72,7 +72,7 @@ struct EvictionQueues {
 
     var small = RecordQueue()
     var main = RecordQueue()
-    /// Entries that are never evicted: see `CacheTable.isNeverEvicted`.
+    /// Entries that are never evicted: see `MemoryAccount.neverEvicts`.
     var neverEvicted = RecordQueue()
     /// The bytes of the never-evicted entries in each database.
     private(set) var neverEvictedBytes = [Int](repeating: 0, count: DatabaseID.storedCount)

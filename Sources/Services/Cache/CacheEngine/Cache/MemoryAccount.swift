@@ -44,7 +44,7 @@ package final class MemoryAccount: MemoryBudget {
     private let valueBytesMax: Atomic<Int>
     private let structuresSeen = Atomic(false)
     private let treesFreed = Atomic(false)
-    /// By `DatabaseID.index`, the never-evicted entries of each durable database and each cache of Redis clients.
+    /// By `DatabaseID.index`, the size of each durable database.
     private let neverEvictedByDatabase = (0..<DatabaseID.storedCount).map { _ in ByteCount() }
     private let hasMovedFlag = Atomic(false)
 
@@ -235,10 +235,6 @@ package final class MemoryAccount: MemoryBudget {
 
     func keepLogged(_ bytes: Int, of database: DatabaseID) {
         loggedBytes.wrappingAdd(bytes, ordering: .relaxed)
-        adjustNeverEvicted(bytes, of: database)
-    }
-
-    func adjustNeverEvicted(_ bytes: Int, of database: DatabaseID) {
         neverEvictedByDatabase[database.index].value.wrappingAdd(bytes, ordering: .relaxed)
     }
 
@@ -251,7 +247,7 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     func hasRoomToKeep(_ growth: Int, in database: DatabaseID) -> Bool {
-        growth <= 0 || neverEvicted + growth <= limits.neverEvictedMaxOfLarge
+        growth <= 0 || neverEvicted + growth <= limits.neverEvictedMaxOfLarge || evictsAll(in: database)
             || neverEvicted + growth <= neverEvictedMax(of: database)
     }
 
@@ -261,6 +257,19 @@ package final class MemoryAccount: MemoryBudget {
         get { hasMovedFlag.load(ordering: .relaxed) }
         set { hasMovedFlag.store(newValue, ordering: .relaxed) }
     }
+
+    /// Whether an entry is exempt from eviction: it is durable, or old data that has yet to move. Until then, a
+    /// structure without a deadline in a cache may be a queue.
+    @inline(__always)
+    func neverEvicts(_ kind: UInt8, expiresAt: UInt64, in database: DatabaseID) -> Bool {
+        database.hasOnePartition || (kind != ValueKind.bytes.rawValue && expiresAt == 0 && !hasMoved)
+    }
+
+    func neverEvicts(_ kind: ValueKind, _ deadlines: Deadlines, under key: Span<UInt8>) -> Bool {
+        neverEvicts(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
+    }
+
+    private func evictsAll(in database: DatabaseID) -> Bool { !database.hasOnePartition && hasMoved }
 
     /// The value of `neverEvicted` up to which this database takes additions.
     func neverEvictedMax(of database: DatabaseID) -> Int {
@@ -272,7 +281,7 @@ package final class MemoryAccount: MemoryBudget {
     /// The database to name when `refused` has no room: one that stops early because it is large, if possible itself.
     package func largeDatabase(for refused: DatabaseID) -> DatabaseID? {
         guard hasMoved else { return refused == .durableZero ? refused : nil }
-        let large = DatabaseID.allStored.filter { $0.volatileTwin == nil && neverEvicted(of: $0) > limits.largeAbove }
+        let large = DatabaseID.allDurable.filter { $0.volatileTwin == nil && neverEvicted(of: $0) > limits.largeAbove }
         return large.contains(refused) ? refused : large.max { neverEvicted(of: $0) < neverEvicted(of: $1) }
     }
 

@@ -39,7 +39,7 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 12, newValue) }
     }
 
-    /// The record is in the queue that eviction never visits: see `CacheTable.isNeverEvicted`.
+    /// The record is in the queue that eviction never visits: see `MemoryAccount.neverEvicts`.
     var isNeverEvicted: Bool {
         get { rawValue & 1 << 13 != 0 }
         set { set(1 << 13, newValue) }

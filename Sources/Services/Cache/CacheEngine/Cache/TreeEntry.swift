@@ -33,10 +33,6 @@ package struct TreeEntry: ReplicaTree {
 
     package var isWhole: Bool { total > 0 && elements.count == total }
     package var footprint: Int { elements.footprint }
-    /// Whether the structure is never evicted.
-    var isNeverEvicted: Bool {
-        CacheTable.isNeverEvicted(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key.span))
-    }
 
     /// The elements from `start` on, encoded by `EntryCodec`, and the start of the next part if there is one.
     package func part(from start: Int, bytesMax: Int) -> (bytes: [UInt8], next: Int?) {

@@ -123,10 +123,14 @@ package final class GatheredKeyspace: Keyspace {
     private var neverEvictedBytes: Int {
         var bytes = 0
         for (key, slot) in slots {
-            guard let entry = slot.entry, entry.isNeverEvicted(under: key.span) else { continue }
+            guard let entry = slot.entry, isNeverEvicted(entry, under: key.span) else { continue }
             bytes += Self.neverEvictedBytes(of: entry, keyLength: key.count)
         }
         return bytes
+    }
+
+    private func isNeverEvicted(_ entry: StoredEntry, under key: Span<UInt8>) -> Bool {
+        account.neverEvicts(entry.kind, entry.deadlines, under: key)
     }
 
     private static func neverEvictedBytes(of entry: StoredEntry, keyLength: Int) -> Int {
@@ -144,7 +148,7 @@ package final class GatheredKeyspace: Keyspace {
         let entry = source.copy(of: key, isCounted: false)
         slots[[UInt8](span: key)] = Slot(entry: entry)
         if entry == nil, source.isHashTaken(key) { blockedKeys.append([UInt8](span: key)) }
-        if let entry, entry.isNeverEvicted(under: key) {
+        if let entry, isNeverEvicted(entry, under: key) {
             neverEvictedBytesAtStart += Self.neverEvictedBytes(of: entry, keyLength: key.count)
         }
         return entry
@@ -255,9 +259,9 @@ extension GatheredKeyspace {
 
     package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheError) -> Bool {
         guard var entry = entry(key) else { return false }
-        let wasNeverEvicted = entry.isNeverEvicted(under: key)
+        let wasNeverEvicted = isNeverEvicted(entry, under: key)
         entry.deadlines = deadlines
-        if !wasNeverEvicted, entry.isNeverEvicted(under: key) { try charge(0) }
+        if !wasNeverEvicted, isNeverEvicted(entry, under: key) { try charge(0) }
         set(key, entry)
         return true
     }
@@ -369,10 +373,5 @@ extension StoredEntry {
         case .blob(let blob): return [UInt8](span: blob.span)
         case .tree: preconditionFailure("a string is not a tree")
         }
-    }
-
-    /// Whether the entry is exempt from eviction.
-    package func isNeverEvicted(under key: Span<UInt8>) -> Bool {
-        CacheTable.isNeverEvicted(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
     }
 }

@@ -163,10 +163,3 @@ enum EntryCodec {
         }
     }
 }
-
-extension EntryCodec.Parts {
-    /// Whether the entry is exempt from eviction. See `CacheTable.isNeverEvicted`.
-    var isNeverEvicted: Bool {
-        CacheTable.isNeverEvicted(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key))
-    }
-}

@@ -98,7 +98,8 @@ extension CacheTable {
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
-        guard account.hasRoomToLoad(bytes, isNeverEvicted: parts.isNeverEvicted) else { return .full }
+        let isNeverEvicted = account.neverEvicts(parts.kind, parts.deadlines, under: parts.key)
+        guard account.hasRoomToLoad(bytes, isNeverEvicted: isNeverEvicted) else { return .full }
         if ref == 0 { removeTwin(of: key) }
         hasReservedRoom = true
         defer { hasReservedRoom = false }

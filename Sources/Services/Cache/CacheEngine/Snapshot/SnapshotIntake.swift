@@ -129,8 +129,9 @@ final class SnapshotIntake: @unchecked Sendable {
         let entry = try reader.span(length)
         let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
         guard outcome == .full, let parts = try? EntryCodec.Parts(entry) else { return (version, outcome) }
-        if parts.isNeverEvicted { tally.neverEvictedUnfitting += 1 }
-        if parts.isNeverEvicted || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
+        let isNeverEvicted = shard.account.neverEvicts(parts.kind, parts.deadlines, under: parts.key)
+        if isNeverEvicted { tally.neverEvictedUnfitting += 1 }
+        if isNeverEvicted || MoveRank(parts, in: .httpCache) != nil { tally.durableUnfitting += 1 }
         if version.time > 0, savedStates[block.partition]?.memory.termConfiguration?.voters.count ?? 1 > 1 {
             // Another node may have an older value, which must not take this one's place.
             let keyHash = keyspace.box.contents.table.keyHash(of: parts.key)
@@ -151,7 +152,8 @@ final class SnapshotIntake: @unchecked Sendable {
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: partition) ?? TreeEntry()
         guard tree.add(part: entry) else { return .foreign }
-        guard shard.account.hasRoomToLoad(tree.footprint, isNeverEvicted: tree.isNeverEvicted) else { return .full }
+        let isNeverEvicted = shard.account.neverEvicts(tree.kind, tree.deadlines, under: tree.key.span)
+        guard shard.account.hasRoomToLoad(tree.footprint, isNeverEvicted: isNeverEvicted) else { return .full }
         guard tree.isWhole else {
             trees[partition] = tree
             return .unfinished

@@ -117,8 +117,8 @@ private struct Combination {
             }
         case .difference:
             sources[0].forEachMember { member, score in
-                let isNeverEvicted = sources.dropFirst().allSatisfy { $0.score(of: member) == nil }
-                if isNeverEvicted { result.set(member, to: score, replacing: nil) }
+                let isKept = sources.dropFirst().allSatisfy { $0.score(of: member) == nil }
+                if isKept { result.set(member, to: score, replacing: nil) }
                 return true
             }
         }

@@ -8,17 +8,12 @@ struct TableCharges {
     private(set) var use = MemoryUse()
     /// The never-evicted entries as last reported. `unloggedBytes` are those outside durable databases.
     private(set) var neverEvicted = (bytes: 0, entries: 0, unloggedBytes: 0)
-    /// The same for each of `DatabaseID.caches`, and by how much they have changed since.
-    private var neverEvictedOfCaches = DatabaseID.caches.map { (cache: $0, bytes: 0) }
-    private var unreportedBytes = 0
     /// The peak of `use.trees` since the account was last told of freed trees.
     private var treeBytesPeak = 0
     private let account: MemoryAccount
 
     /// Memory is returned to the kernel once this many bytes of trees have been freed.
     private static let trimBytes = 32 << 20
-    /// The figures of single caches only tell which is large, so they need not follow every write.
-    private static let unreportedBytesMax = 16 << 10
 
     init(_ account: MemoryAccount, fixedBytes: Int) {
         self.account = account
@@ -78,20 +73,10 @@ struct TableCharges {
         let entries = queues.neverEvicted.count
         let unloggedBytes = queues.unloggedBytes
         guard bytes != neverEvicted.bytes || entries != neverEvicted.entries else { return }
-        unreportedBytes += abs(unloggedBytes - neverEvicted.unloggedBytes)
-        if unreportedBytes > Self.unreportedBytesMax { reportCaches(queues.neverEvictedBytes) }
         account.adjustNeverEvicted(
             bytes - neverEvicted.bytes, entries: entries - neverEvicted.entries,
             unlogged: unloggedBytes - neverEvicted.unloggedBytes)
         neverEvicted = (bytes, entries, unloggedBytes)
-    }
-
-    private mutating func reportCaches(_ neverEvictedBytes: [Int]) {
-        unreportedBytes = 0
-        for (index, (cache, bytes)) in neverEvictedOfCaches.enumerated() where neverEvictedBytes[cache.index] != bytes {
-            account.adjustNeverEvicted(neverEvictedBytes[cache.index] - bytes, of: cache)
-            neverEvictedOfCaches[index].bytes = neverEvictedBytes[cache.index]
-        }
     }
 
     /// Call it once, when the table is destroyed.
@@ -100,6 +85,5 @@ struct TableCharges {
         account.adjustHeld(-use.blobs)
         account.adjustNeverEvicted(
             -neverEvicted.bytes, entries: -neverEvicted.entries, unlogged: -neverEvicted.unloggedBytes)
-        for (cache, bytes) in neverEvictedOfCaches { account.adjustNeverEvicted(-bytes, of: cache) }
     }
 }

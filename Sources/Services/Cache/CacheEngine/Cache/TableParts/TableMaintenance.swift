@@ -7,6 +7,7 @@ import Reactor
 struct TableMaintenance {
     private(set) var expiryCursor = ScanCursor.start
     private(set) var invalidCursor = ScanCursor.start
+    var releaseCursor = ScanCursor.start
     /// Whether the table has ever held a hash with expiring fields. If so, expiry has to look at every partition.
     private(set) var hasFieldDeadlines = false
     /// Keys of the hashes in which expiry has found expired fields.
