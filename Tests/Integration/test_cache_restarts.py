@@ -1,5 +1,5 @@
 """A clean restart keeps the cache, and a crash brings nothing old back (cache rules: clean stop, snapshots, snapshot
-loading, full restart, elections, hidden entries)."""
+loading, elections, hidden entries)."""
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 

@@ -33,12 +33,3 @@ def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
         assert light.call("SMEMBERS", members) == [b"member"]
         assert b"may have taken effect" in heavy.read().text
         assert light.call("EXISTS", union) == 0
-
-
-@pytest.mark.timed
-def test_a_slow_script_gets_the_lease_of_an_idle_partition(start_cluster):
-    """Trying it again at every retry left the primary no time to get the lease (cache rule: structure leases)."""
-    slow_push = "local start = os.clock() while os.clock() < start + 0.2 do end return redis.call('RPUSH', KEYS[1], 1)"
-    cluster = start_cluster(3, settings={"jobPartitions": 1, "loops": 2})
-    with client(cluster["n1"]) as redis:
-        assert [redis.call("EVAL", slow_push, 1, f"list:{number}") for number in range(12)] == [1] * 12

@@ -23,7 +23,9 @@ extension PartitionReplica {
                 return answerRecord(to: copy.node)
             }
             if case .leaseRequest(let number, let until) = message.body {
-                return grantLease(number, until: until, to: copy.node, in: message.primaryEpoch)
+                let grant = ReplicationMessage.StructureLeaseGrant(
+                    number: number, until: until, tenure: known.ruledSince.milliseconds, othersUntil: .zero)
+                return send(.leaseGrant(grant), to: copy.node, in: message.primaryEpoch)
             }
             if case .voteRequest(let termNumber) = message.body {
                 return handleVoteRequest(termNumber, from: copy, in: message.primaryEpoch, store)
@@ -91,7 +93,7 @@ extension PartitionReplica {
             primaryState?.volunteers.insert(copy.node)
             primaryState?.vacant[copy.node] = nil
         case .outOfMemory: handleOutOfMemory(copy)
-        case .leaseGrant(let vote): handleLeaseGrant(vote, by: copy)
+        case .leaseGrant: break
         case .voteResponse(let voteResponse): handleVoteResponse(voteResponse, by: copy, &store)
         case .configurationAck(let termNumber, let edit):
             handleConfigurationAck(termNumber: termNumber, edit: edit, by: copy)

@@ -18,10 +18,7 @@ extension PartitionReplica {
         precondition(isServing, "a write on a node that does not serve")
         now = max(now, moment.monotonic)
         var demand = demand
-        if case .second = demand {
-            wantStructures(at: moment)
-            if !needsLease || view.copies < 2 { demand = .usual }
-        }
+        if case .second = demand, !needsSecondReplica { demand = .usual }
         let before = writes.sequence
         executed(record, behind: entries)
         writes.append(
@@ -164,7 +161,7 @@ extension PartitionReplica {
         guard !hasRemovedLeaseHolders, isConfigurationCommitted else { return }
         let others = copiesMax
         writes.resolvePending(
-            now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,
+            now: now, others: others, wantsCopy: others > 0 && view.copies > 1,
             patience: settings.acknowledgeTime, into: &outbox)
     }
 
@@ -190,7 +187,6 @@ extension PartitionReplica {
         guard !copies.isEmpty else { return }
         noteMissedWrites(by: copies)
         for copy in copies { primaryState?.equal.remove(copy.node) }
-        if record?.complete.contains(where: copies.contains) == true { endStructureLease() }
         edit { record in record.complete.removeAll { copies.contains($0) } }
     }
 }

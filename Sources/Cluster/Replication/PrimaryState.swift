@@ -49,7 +49,6 @@ struct PrimaryState: Sendable {
     /// The first owner's process, and since when it has taken no offer.
     var refusal: (successor: CopyID, since: MonotonicTime)?
     var forgetting: Forgetting?
-    var lease = StructureLease()
     /// Nil until an election has succeeded, and while the rules for terms do not apply.
     var term: CacheTerm?
     /// The latest election. It stays after its term has begun, for the nodes that answer late.

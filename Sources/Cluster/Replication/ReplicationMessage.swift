@@ -61,7 +61,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// Asks for a tree's elements from `start` on (cache rule: tree pulls).
         case pull(number: UInt64, keyHash: UInt64, start: Int)
         case part(Part)
-        /// Asks for a lease on the partition's structures (cache rule: structure leases).
+        /// Only a primary of the previous release sends it. It changes structures once a majority has answered.
         case leaseRequest(number: UInt64, until: WallTime)
         case leaseGrant(StructureLeaseGrant)
         /// Asks for a vote for a new term (cache rule: elections).
@@ -71,7 +71,6 @@ package struct ReplicationMessage: Hashable, Sendable {
         case configurationAck(termNumber: UInt64, edit: UInt32)
     }
 
-    /// Grants a lease: see `StructureLease`.
     package struct StructureLeaseGrant: Hashable, Sendable {
         /// The number of the poll that this answers.
         package var number: UInt64
@@ -79,7 +78,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         package var until: WallTime
         /// Changes whenever the voter recognises a different primary.
         package var tenure: UInt64
-        /// The end of the last lease that the voter granted to an earlier primary.
+        /// The end of the last lease that the voter granted to an earlier primary. This release keeps no such time.
         package var othersUntil: WallTime
     }
 

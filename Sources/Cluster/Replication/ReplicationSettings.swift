@@ -27,8 +27,6 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var sessionTime = Interval.seconds(2)
     /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
     package var sessionTimeMax = Interval.minutes(1)
-    /// A lease on structures lasts this long, and is renewed halfway (cache rule: structure leases).
-    package var structureLeaseTime = Interval.seconds(1)
     /// A pull that receives no part for this long is abandoned.
     package var partTime = Interval.seconds(10)
     /// The delay before a session is retried, or a poll for a lease is repeated.
@@ -52,9 +50,6 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// A node that has heard a majority for this long knows every primary epoch that the majority follows
     /// (cache rule: overruling).
     package var informTime = Interval.seconds(1)
-    /// After a stop of all nodes, a node waits this long for every other one, since the last to stop may alone have the
-    /// newest values (cache rule: full restart).
-    package var fullRestartWait = Interval.minutes(1)
     /// How long a new primary waits for nodes that are present and may prove its contents (cache rule: elections).
     package var proofTime = Interval.seconds(5)
     /// How long unproven entries stay hidden before they are cleared (cache rule: hidden entries).

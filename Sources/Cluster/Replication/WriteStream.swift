@@ -81,10 +81,9 @@ struct WriteStream: Sendable {
     /// - Parameters:
     ///   - others: the number of other nodes that are alive.
     ///   - wantsCopy: whether a write with the `usual` demand waits for one follower.
-    ///   - hasLease: whether changes of structures may be answered (cache rule: structure leases).
     ///   - patience: the time from a write to its `patientUntil`.
     mutating func resolvePending(
-        now: MonotonicTime, others: Int, wantsCopy: Bool, hasLease: Bool, patience: Interval,
+        now: MonotonicTime, others: Int, wantsCopy: Bool, patience: Interval,
         into outbox: inout [ReplicaDirective]
     ) {
         let newest = followers.reduce(0) { max($0, $1.acknowledged) }
@@ -107,7 +106,7 @@ struct WriteStream: Sendable {
             case .copies(let demanded, let deadline) where demanded > others || now >= deadline:
                 demandCount -= 1
                 outbox.append(.refuse(write.token, .notEnoughCopies))
-            case .second where isHeld && hasLease && (copies > 1 || mayGoAlone(write, now: now, patience: patience)):
+            case .second where isHeld && (copies > 1 || mayGoAlone(write, now: now, patience: patience)):
                 released = max(released, write.sequence)
                 secondCount -= 1
                 outbox.append(.release(write.token, copies: copies))

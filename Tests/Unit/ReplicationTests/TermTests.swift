@@ -80,7 +80,7 @@ struct TermTests {
         network.pause(0, for: isLate ? 66_000 : 6_000)
         network.loses = { _, _ in false }
         #expect(try read(network) == nil && network[1].store.value(1) == 1)
-        #expect(network[1].replica.structureGrant.certainty == .entriesHidden)
+        #expect(network[1].replica.mayLackEntries)
         network.run(for: isLate ? 70_000 : 10_000)
         #expect(try read(network) == (isLate ? nil : 2))
     }
@@ -150,7 +150,7 @@ struct TermTests {
         network.cut(0, 1)
         network.kill(1)
         network.start(1)
-        #expect(try read(network, from: 1) == nil && network[1].replica.structureGrant.certainty == .sure)
+        #expect(try read(network, from: 1) == nil && !network[1].replica.mayLackEntries)
         network.heal()
         network.run(for: 3_000)
         #expect(try read(network) == 1)

@@ -135,8 +135,7 @@ package enum ForwardRefusal: UInt8, CaseIterable, Sendable {
     case tooFewNodes = 2
     /// The request may have run before, but its outcome is no longer remembered.
     case forgotten = 3
-    /// The request came so late that its sender may have given up, or it needs a lease that the primary cannot get
-    /// (cache rule: unsure contents). Nothing was done.
+    /// The request came so late that its sender may have given up. Nothing was done.
     case late = 4
     /// The receiver has too many requests under way. Nothing was done.
     case full = 5

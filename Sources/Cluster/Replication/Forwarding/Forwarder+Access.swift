@@ -14,20 +14,6 @@ extension Forwarder {
         return false
     }
 
-    /// In an unsure primary epoch, work that builds on old contents needs the lease (cache rule: unsure contents).
-    /// Hiding entries refuses it.
-    func contentsAccess(for request: Request) -> StructureAccess {
-        let partition = request.head.partition
-        switch replicas.certainty(of: partition) {
-        case .sure: return .open
-        case .entriesHidden: return request.work.needsContents(hasBase: false) ? .copiesMissing : .open
-        case .unsure(let hasBase):
-            guard request.work.needsContents(hasBase: hasBase) else { return .open }
-            replicas.wantStructures(in: partition)
-            return replicas.structureAccess(of: partition)
-        }
-    }
-
     /// Called instead of `handleOutcome` if the work did nothing, because it would pass over hidden entries.
     package func refuse(_ number: ForwardNumber) {
         withInput {

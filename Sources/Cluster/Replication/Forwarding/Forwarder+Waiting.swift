@@ -130,8 +130,7 @@ extension Forwarder {
             return replicas.route(partition.home, isRead: false, hops: 0) != .execute || awaitsLoadUnrun(request)
         }
         guard route(request) == .execute else { return true }
-        return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
-            && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
+        return !records.holdsBack(partition) && replicas.cacheAccess(of: partition, since: request.arrival) != .soon
     }
 
     /// Such a request goes back, because only its client's node can see that client hang up. The previous release

@@ -60,8 +60,8 @@ package protocol Work: AnyObject {
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
-    /// that is taken twice, a queue that looks empty. Asked only in an unsure primary epoch; see `ContentCertainty`.
-    func needsContents(hasBase: Bool) -> Bool
+    /// that is taken twice, a queue that looks empty. See `ReplicaService.mayLackEntries`.
+    var needsContents: Bool { get }
 
     /// The last call. The forwarder itself answers a peer's request.
     func finish(_ ending: Forwarder.Ending)
@@ -72,7 +72,7 @@ package protocol Work: AnyObject {
 
 extension Work {
     package var isHeavy: Bool { false }
-    package func needsContents(hasBase: Bool) -> Bool { false }
+    package var needsContents: Bool { false }
     package func withdraw() {}
 }
 
@@ -168,14 +168,11 @@ package protocol ReplicaService: AnyObject {
     /// The time, read after all input that is being handled has arrived.
     var inputMoment: Moment { get }
 
-    /// Cheap. Only meaningful while `route` says `execute`.
-    func structureAccess(of partition: PartitionID) -> StructureAccess
+    /// Cheap. See `PartitionReplica.mayLackEntries`.
+    func mayLackEntries(in partition: PartitionID) -> Bool
 
-    /// Cheap. Always `.sure` on a node that is not the primary.
-    func certainty(of partition: PartitionID) -> ContentCertainty
-
-    /// Asks the primary to get or keep its lease. The observer hears of a change in access through `routesChanged`.
-    func wantStructures(in partition: PartitionID)
+    /// Cheap. See `PartitionReplica.hasWholeContents`.
+    func hasWholeContents(of partition: PartitionID) -> Bool
 
     var observer: (any ReplicaObserver)? { get set }
 }

@@ -30,8 +30,6 @@ struct CacheMutation {
 
     var loadsAfterCrash: Bool { mutant == .loadAfterCrash }
 
-    var changesInMinority: Bool { mutant == .changeInMinority }
-
     func demand(_ demand: AckDemand) -> AckDemand {
         if case .second = demand, mutant == .answerAlone { .usual } else { demand }
     }

@@ -13,16 +13,10 @@ struct ListVersion: Sendable {
 // MARK: - Operations on the two lists of a partition
 
 extension CacheNode {
-    /// Does what `StructureGate` does for a command on structures.
     func runOnLists(_ operation: CacheOperation, as number: ForwardNumber) {
         guard let index = localPartition(of: operation.partition) else { preconditionFailure("a route to no replica") }
-        let access = structureAccess(of: operation.partition)
         var outcome = CacheOutcome()
         outcome.operation = operation.number
-        if access != .open { wantStructures(in: operation.partition) }
-        guard access == .open || mutation.changesInMinority else {
-            return access == .soon ? forwarder.postpone(number) : forwarder.handleOutcome(number, outcome.bytes)
-        }
         let parents = CacheLayout.lists.map { stores[index].version(of: $0) }
         changes = change(operation, in: &stores[index])
         let versions = changes.map { entry in
@@ -64,15 +58,11 @@ extension CacheNode {
         return (1 + view.peers.count { $0.isPresent && $0.link != nil }) * 2 > view.order.nodes.count
     }
 
-    func structureAccess(of partition: PartitionID) -> StructureAccess {
-        localPartition(of: partition).map { index in ask(index) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
+    func mayLackEntries(in partition: PartitionID) -> Bool {
+        localPartition(of: partition).map { index in ask(index) { $0.mayLackEntries } } ?? false
     }
 
-    func certainty(of partition: PartitionID) -> ContentCertainty {
-        localPartition(of: partition).map { index in ask(index) { $0.structureGrant.certainty } } ?? .sure
-    }
-
-    func wantStructures(in partition: PartitionID) {
-        if let index = localPartition(of: partition), replicas[index].wantStructures(at: moment) { note(dirty: index) }
+    func hasWholeContents(of partition: PartitionID) -> Bool {
+        localPartition(of: partition).map { index in ask(index) { $0.hasWholeContents } } ?? false
     }
 }

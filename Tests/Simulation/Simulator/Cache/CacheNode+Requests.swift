@@ -25,7 +25,7 @@ private final class OperationWork: Work {
             fitsLine: operation.isPipelined)
     }
 
-    func needsContents(hasBase: Bool) -> Bool { operation.kind == .increment }
+    var needsContents: Bool { operation.kind == .increment || operation.isOnList }
 
     func prepareToSend() -> ForwardedWork.Kind? { .commands }
 
@@ -155,7 +155,7 @@ extension CacheNode: ReplicaService {
             entries.isEmpty && replicas[index].knows(id)
             ? replicas[index].repetition(of: id, stores[index])
             : ReplicaRecord(entries: entries, cachedReply: cachedReply)
-        if case .second = demand, record != nil, copiesWanted > 1, replicas[index].needsLease {
+        if case .second = demand, record != nil, copiesWanted > 1, replicas[index].needsSecondReplica {
             seconds[token] = (index, now)
         }
         if demand != .usual || record.map({ writeSteadily($0, token: token, at: index) }) != true {

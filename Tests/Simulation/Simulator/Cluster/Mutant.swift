@@ -102,7 +102,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// The mutants that run without terms, as a node with old data does. A term repeats the checks that all but the
     /// first leave out: its election reads a complete copy and waits for read leases, and its lease needs a majority.
     static let withoutTerms: [Mutant] = [
-        .skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait, .changeInMinority,
+        .skipTerms, .skipFetch, .trustAfterStall, .reignWithoutWait,
     ]
 
     // Structure mutants.
@@ -113,8 +113,6 @@ package enum Mutant: String, CaseIterable, Sendable {
     case lendLiveTree = "lend-live-tree"
     /// A copy leaves out the edits that it cannot apply, and acknowledges them.
     case skipLacking = "skip-lacking"
-    /// A primary changes structures whether it has a majority or not.
-    case changeInMinority = "change-in-minority"
     /// A change of a structure waits for a second node no longer than any other.
     case answerAlone = "answer-alone"
 
@@ -217,7 +215,7 @@ package enum Mutant: String, CaseIterable, Sendable {
             .strikeWithoutWait, .reignWithoutWait, .leaseFromGrant, .skipTerms, .serveWithoutLease, .showUnproven,
             .loadAfterCrash:
             .cache
-        case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures
+        case .editAnyBase, .lendLiveTree, .skipLacking, .answerAlone: .structures
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock,

@@ -21,7 +21,7 @@ struct LateViewTests {
     }
 
     private func settled() throws -> (ReplicaCluster, PartitionID, owners: [NodeID]) {
-        let cluster = try ReplicaCluster(nodes: 3, copies: 3, termRules: .on)
+        let cluster = try ReplicaCluster(nodes: 3, copies: 3)
         #expect(cluster.waitUntilSettled())
         let partition = try #require(PartitionID.all.first { $0.database == nil && $0.rawValue % 2 == 0 })
         #expect(cluster.put(1, [1], partition) == .held(copies: 3))

@@ -43,7 +43,7 @@ final class ReplicaCluster: @unchecked Sendable {
     private let termRules: TermRules
 
     /// Nodes n1, n2 and so on, all running.
-    init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100, termRules: TermRules = .off) throws {
+    init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100, termRules: TermRules = .on) throws {
         self.termRules = termRules
         loopSet = try LoopSet(count: Self.loopCount)
         roster = Roster(

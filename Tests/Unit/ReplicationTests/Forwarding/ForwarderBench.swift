@@ -30,7 +30,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
         var isHeavy: Bool { bench.isHeavy }
 
-        func needsContents(hasBase: Bool) -> Bool { bench.needsContents }
+        var needsContents: Bool { bench.needsContents }
 
         func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
 
@@ -62,8 +62,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var wallOffset: Interval = 1_700_000_000_000
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
-    var (certainty, access) = (ContentCertainty.sure, StructureAccess.open)
-    var (needsContents, isLeaseWanted) = (false, false)
+    var (mayLackEntries, needsContents) = (false, false)
     var cacheAccess: (_ arrival: Moment) -> CacheAccess = { _ in .open }
     var arePlainReads = false
     var remembered = RecentWrites.Answer.unknown
@@ -228,15 +227,14 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         return recordBytes
     }
 
-    func structureAccess(of partition: PartitionID) -> StructureAccess { access }
     func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess {
         cacheAccess(arrival ?? moment)
     }
 
     var inputMoment: Moment { moment }
 
-    func certainty(of partition: PartitionID) -> ContentCertainty { certainty }
-    func wantStructures(in partition: PartitionID) { isLeaseWanted = true }
+    func mayLackEntries(in partition: PartitionID) -> Bool { mayLackEntries }
+    func hasWholeContents(of partition: PartitionID) -> Bool { !mayLackEntries }
     func commitDrops() {}
     func durableAccess(of partition: PartitionID) -> DurableAccess { durableAccess }
     func beginRequest(in partition: PartitionID) {}

@@ -5,10 +5,10 @@ import Testing
 
 /// The forwarder while contents may be missing, or a node is slow.
 struct ForwarderFaultTests {
-    private func unsure(_ access: StructureAccess) -> ForwarderBench {
+    private func hiding() -> ForwarderBench {
         let bench = ForwarderBench()
         bench.setRoute(.execute)
-        (bench.certainty, bench.access, bench.needsContents) = (.unsure(hasBase: true), access, true)
+        (bench.mayLackEntries, bench.needsContents) = (true, true)
         return bench
     }
 
@@ -32,36 +32,20 @@ struct ForwarderFaultTests {
         #expect(bench.begin(isChange: true) == [.finish(1, .answered(.refused(.noMajority)))])
     }
 
-    /// Cache rule: unsure contents.
-    @Test func workOnOldContentsWaitsForTheLease() {
-        let bench = unsure(.soon)
-        #expect(!bench.forwarder.mayRead(ForwarderBench.partition))
-        #expect(bench.begin(isChange: true).isEmpty && bench.isLeaseWanted)
-        #expect(bench.tick(after: 500).isEmpty)
-        bench.access = .open
-        #expect(bench.changeRoute(to: nil) == [.execute(1)])
-    }
-
     /// Cache rule: hidden entries.
     @Test func aRefusalWhileEntriesAreHiddenNamesTheAbsentNodes() {
-        let bench = unsure(.open)
-        bench.certainty = .entriesHidden
+        let bench = hiding()
+        #expect(!bench.forwarder.mayRead(ForwarderBench.partition))
         _ = bench.link([.init(ForwarderBench.asker)], absent: [ForwarderBench.c])
         #expect(bench.begin(isChange: true) == [.finish(1, .copiesMissing([ForwarderBench.c]))])
         _ = bench.begin(isChange: true, hops: 1)
         #expect(bench.answers == [.refused(.copiesMissing)])
-    }
-
-    @Test func withoutTheLeaseOnlyOtherWorkRuns() {
-        let bench = unsure(.noMajority)
-        #expect(bench.begin(isChange: true) == [.finish(1, .unanswered(mayStand: false))])
-        #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.late)))])
         bench.needsContents = false
         #expect(bench.begin(isChange: true) == [.execute(3)])
     }
 
     @Test func aRefusedRetryMayStillStand() {
-        let bench = unsure(.noMajority)
+        let bench = hiding()
         bench.setRoute(.forward([ForwarderBench.a]))
         #expect(bench.begin(isChange: true) == [.send(1, to: ForwarderBench.a)])
         #expect(bench.changeRoute(to: .execute) == [.finish(1, .unanswered(mayStand: true))])

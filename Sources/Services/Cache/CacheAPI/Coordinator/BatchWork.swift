@@ -21,7 +21,7 @@ struct BatchWork: CoordinatedWork {
 
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool { operations.allSatisfy { isMet($0.key.span) } }
 
-    func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
+    var needsContents: Bool {
         operations.contains { operation in
             switch operation.action {
             case .increment: true

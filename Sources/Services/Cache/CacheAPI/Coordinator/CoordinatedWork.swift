@@ -32,7 +32,7 @@ package protocol CoordinatedWork: Sendable {
 
     /// Whether running the work would do harm if this node lacked the partition's newest data. An increment, for
     /// example, would restart its counter. See `Work.needsContents`.
-    func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool
+    var needsContents: Bool { get }
 
     /// Runs the work on its partition's loop, and returns the encoded outcome.
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
@@ -46,7 +46,7 @@ extension CoordinatedWork {
     package var fitsLine: Bool { false }
     package var isHeavy: Bool { false }
 
-    package func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool { false }
+    package var needsContents: Bool { false }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
         coordinator.forwarder.handleOutcome(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
@@ -91,7 +91,7 @@ final class PlainWork: Work {
 
     func run(as number: ForwardNumber) { work.run(as: number, in: partition, by: coordinator) }
 
-    func needsContents(hasBase: Bool) -> Bool { work.needsContents(in: coordinator.keyspace, hasBase: hasBase) }
+    var needsContents: Bool { work.needsContents }
 
     func finish(_ ending: Forwarder.Ending) { completion(ending) }
 }

@@ -27,7 +27,7 @@ final class ExchangeWork: Work, AnswerReceiver {
         WorkTraits(isChange: request.action.isChange, byteCount: exchange.footprint + (exchange.body?.count ?? 0))
     }
 
-    func needsContents(hasBase: Bool) -> Bool { request.action.needsContents(exchange) }
+    var needsContents: Bool { request.action.needsContents(exchange) }
 
     func run(as number: ForwardNumber) {
         // Skip the request if its client has left, because the client may have retried it at another node.
@@ -236,7 +236,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
 
     func captured(_ answer: [UInt8]) { coordinator.forwarder.handleOutcome(number, answer) }
 
-    func needsContents(hasBase: Bool) -> Bool { request.map { $0.action.needsContents($0.exchange) } ?? false }
+    var needsContents: Bool { request.map { $0.action.needsContents($0.exchange) } ?? false }
 
     func withdraw() { request?.exchange.withdraw() }
 

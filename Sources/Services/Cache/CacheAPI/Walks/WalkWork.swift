@@ -37,7 +37,7 @@ package struct WalkWork: CoordinatedWork {
     package let task: Task
     package var database = DatabaseID.httpCache
     /// Whether only a primary that is sure to have the newest entries may answer
-    /// (cache rules: takeover, structure leases).
+    /// (cache rules: takeover, old data).
     var needsWholeContents = false
 
     package init(partition: PartitionID, task: Task, database: DatabaseID = DatabaseID.httpCache) {
@@ -93,7 +93,7 @@ package struct WalkWork: CoordinatedWork {
     }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
-        if coordinator.replicas.certainty(of: partition) == .entriesHidden {
+        if coordinator.replicas.mayLackEntries(in: partition) {
             // The hidden entries may come back, so they would survive a deletion, also one that lists its keys first,
             // and be missing from a backup.
             switch task {
@@ -102,14 +102,8 @@ package struct WalkWork: CoordinatedWork {
                 if needsWholeContents { return coordinator.forwarder.refuse(number) }
             }
         }
-        if needsWholeContents {
-            coordinator.replicas.wantStructures(in: partition)
-            // The lease alone allows for one missed node, which may have the only copy. Old data has no terms that
-            // would hide what it has overwritten, and must lose no key.
-            let isAwaited = database == .httpCache && coordinator.replicas.isPartial(partition)
-            guard coordinator.replicas.structureAccess(of: partition) == .open, !isAwaited else {
-                return coordinator.forwarder.postpone(number)
-            }
+        if needsWholeContents, !coordinator.replicas.hasWholeContents(of: partition) {
+            return coordinator.forwarder.postpone(number)
         }
         coordinator.forwarder.handleOutcome(number, coordinator.shard.assumeIsolated { answer(of: $0).bytes })
     }

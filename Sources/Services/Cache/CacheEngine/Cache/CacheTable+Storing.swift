@@ -8,10 +8,7 @@ extension CacheTable {
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         over ref: UInt32, now: UInt64, version: Version
     ) throws(CacheError) {
-        if metadata.kind != .bytes || (ref != 0 && arena.record(ref).isStructure) {
-            account.noteStructure()
-            hasTouchedStructure = true
-        }
+        if metadata.kind != .bytes || (ref != 0 && arena.record(ref).isStructure) { hasTouchedStructure = true }
         if metadata.kind != .bytes, case .bytes(let run) = value, run.count > StoredTree.flatMax {
             var elements = Elements()
             guard elements.append(run: run) else { throw .wrongKind }

@@ -42,7 +42,6 @@ package final class MemoryAccount: MemoryBudget {
     /// The bytes that begun batches have taken above `MemoryLimits.ceiling` since memory use was last seen below it.
     private let overrunBytes = Atomic<Int>(0)
     private let valueBytesMax: Atomic<Int>
-    private let structuresSeen = Atomic(false)
     private let treesFreed = Atomic(false)
     /// By `DatabaseID.index`, the size of each durable database.
     private let neverEvictedByDatabase = (0..<DatabaseID.storedCount).map { _ in ByteCount() }
@@ -69,13 +68,6 @@ package final class MemoryAccount: MemoryBudget {
     package var valueMax: Int {
         get { valueBytesMax.load(ordering: .relaxed) }
         set { valueBytesMax.store(newValue, ordering: .relaxed) }
-    }
-
-    /// Whether any table has ever held a hash, list, set, sorted set or stream.
-    package var hasHeldStructures: Bool { structuresSeen.load(ordering: .relaxed) }
-
-    func noteStructure() {
-        if !hasHeldStructures { structuresSeen.store(true, ordering: .relaxed) }
     }
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }

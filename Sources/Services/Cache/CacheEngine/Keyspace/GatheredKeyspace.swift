@@ -41,9 +41,6 @@ package final class GatheredKeyspace: Keyspace {
     private var hasAdded = false
     /// Whether data was added while the memory limits still applied to the batch (see `WriteBatch.isLifted`).
     private var hasAddedUnderLimits = false
-    /// The keyspace from which each entry is copied on first use. Nil if all entries were gathered in advance.
-    private var source: ShardKeyspace?
-    package private(set) var hasTouchedStructure = false
     /// The hits and misses of the lookups so far.
     package private(set) var hits = 0
     package private(set) var misses = 0
@@ -59,21 +56,12 @@ package final class GatheredKeyspace: Keyspace {
         neverEvictedBytesAtStart = neverEvictedBytes
     }
 
-    /// Creates a keyspace for a trial run, in which commands change copies of one loop's entries instead of the
-    /// originals.
-    package convenience init(over source: ShardKeyspace, in cache: CacheDirectory) {
-        self.init(now: source.now, in: cache, entries: [])
-        self.source = source
-    }
-
     deinit {
         account.release(charged)
     }
 
     /// The pending change to `key`.
     package func change(of key: [UInt8]) -> Change { slots[key]?.change ?? .none }
-
-    fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
     /// Why `reserveRoom` has returned nil.
     package var refusal: CacheError { hasEqualHashes ? .hashTaken : .full }
@@ -143,20 +131,12 @@ package final class GatheredKeyspace: Keyspace {
     }
 
     private func entry(_ key: Span<UInt8>) -> StoredEntry? {
-        if let slot = slots[[UInt8](span: key)] { return slot.entry }
-        guard let source else { preconditionFailure("a key that was not gathered") }
-        let entry = source.copy(of: key, isCounted: false)
-        slots[[UInt8](span: key)] = Slot(entry: entry)
-        if entry == nil, source.isHashTaken(key) { blockedKeys.append([UInt8](span: key)) }
-        if let entry, isNeverEvicted(entry, under: key) {
-            neverEvictedBytesAtStart += Self.neverEvictedBytes(of: entry, keyLength: key.count)
-        }
-        return entry
+        guard let slot = slots[[UInt8](span: key)] else { preconditionFailure("a key that was not gathered") }
+        return slot.entry
     }
 
     /// Stores an entry, or removes the key if the entry has already expired.
     private func set(_ key: Span<UInt8>, _ entry: StoredEntry) {
-        if entry.kind != .bytes || (self.entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }
         let isPast = entry.deadlines.expiresAt != 0 && entry.deadlines.expiresAt <= now
         slots[[UInt8](span: key)] =
             isPast ? Slot(entry: nil, change: .remove) : Slot(entry: entry, change: .store(entry))
@@ -247,11 +227,10 @@ extension GatheredKeyspace {
         if let entry { set(key, entry) } else { _ = remove(key) }
     }
 
-    package func hidesUnproven(_ key: Span<UInt8>) -> Bool { source?.hidesUnproven(key) ?? false }
+    package func hidesUnproven(_ key: Span<UInt8>) -> Bool { false }
 
     package func remove(_ key: Span<UInt8>) -> Bool {
         let isThere = entry(key) != nil
-        if (entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }
         slots[[UInt8](span: key)] = Slot(entry: nil, change: .remove)
         if isThere { batch.noteChange() }
         return isThere
@@ -312,7 +291,6 @@ extension GatheredKeyspace {
     ) throws(CacheError) {
         let old = entry(key)
         guard (old?.kind ?? kind) == kind else { throw .wrongKind }
-        hasTouchedStructure = true
         if growth > 0 { try charge(growth) }
         var elements = old?.structure ?? Elements()
         let revision = elements.revision
@@ -323,8 +301,8 @@ extension GatheredKeyspace {
         set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
     }
 
-    // Checks only the disk. The limit on never-evicted entries is checked later, for all changes together.
-    package func checkDisk(for key: Span<UInt8>) throws(CacheError) { try source?.checkDisk(for: key) }
+    // All limits are checked later, for all changes together.
+    package func checkDisk(for key: Span<UInt8>) throws(CacheError) {}
 
     package func beginBatch(in database: DatabaseID) {
         self.database = database
@@ -332,23 +310,13 @@ extension GatheredKeyspace {
     }
     package func endBatch() { batch.end() }
 
-    package var isInPlace: Bool { source != nil }
-    package var isVoid: Bool { source != nil && hasTouchedStructure }
+    package var isInPlace: Bool { false }
 }
 
 extension ShardKeyspace {
     /// Whether a live key has the hash of this absent one, so that it cannot be stored.
     package func isHashTaken(_ key: Span<UInt8>) -> Bool {
         box.contents.table.isHashTaken(box.contents.table.key(key), now: now)
-    }
-
-    /// Stores the changes that commands made to copies of entries in `trial`: all of them, or none if there is no room.
-    package func store(changesOf trial: GatheredKeyspace, evicts: Bool) -> Bool {
-        count(hits: trial.hits, misses: trial.misses)
-        guard let room = trial.reserveRoom(tables: 1, evicts: evicts) else { return false }
-        defer { account.release(room) }
-        apply(trial.changes, evicts: evicts)
-        return true
     }
 
     /// Stores changes that `GatheredKeyspace.reserveRoom` has accepted, so none is refused.

@@ -32,7 +32,6 @@ package final class ObservedKeyspace: ForwardingKeyspace {
     package var valueMax: Int { base.valueMax }
     package var budget: Int { base.budget }
     package var isInPlace: Bool { base.isInPlace }
-    package var isVoid: Bool { base.isVoid }
     package var batch: WriteBatch { base.batch }
 
     package func beginBatch(in database: DatabaseID) { base.beginBatch(in: database) }

@@ -1,6 +1,7 @@
 import CacheEngine
 import Reactor
 import RedisCommands
+import Replication
 
 // The forwarder's questions about a command.
 extension Command {
@@ -10,19 +11,29 @@ extension Command {
     /// Whether its time may follow the size of a stored value. A deletion frees that memory only once.
     var mayScan: Bool { isMeasured && !isDeletion }
 
-    /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
-    func needsContents(_ arguments: Arguments, in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
-        guard !isScript, !flags.contains([.write, .readsStructures]) else { return true }
+    /// See `Work.needsContents`. A structure is replaced whole, so a change to one that seems absent would undo all
+    /// that its hidden entry holds.
+    func needsContents(_ arguments: Arguments) -> Bool {
+        guard !isScript, flags.isDisjoint(with: [.readsStructures, .storesStructure]) else { return true }
         switch group {
         case .string, .bitmap, .hyperloglog:
             if case .set = handler { return (try? StringOptions(set: arguments))?.guardsOldValue == true }
             return flags.contains(.write) && !flags.contains(.overwrites)
-        case .list, .hash, .set, .sortedSet, .stream, .json, .geo:
-            guard flags.contains(.readonly) else { return false }
-        case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
-            guard flags.contains(.readsStructures) else { return false }
+        case .list, .hash, .set, .sortedSet, .stream, .json, .geo: return true
+        case .generic where self === TransferCommands.replace:
+            return (try? StoredEntry(decoding: arguments[3])).map { $0.kind != .bytes } ?? false
+        case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster: return false
         }
-        return !hasBase || keys.indexes(in: arguments).contains { keyspace.facts(of: arguments[$0]) == nil }
+    }
+}
+
+extension Forwarder {
+    /// Runs a change and reports its outcome, with whether it touched a structure (cache rule: second replica).
+    @inline(__always)
+    func runChange(as number: ForwardNumber, in keyspace: ShardKeyspace, _ body: () -> Reply) {
+        keyspace.hasTouchedStructure = false
+        let outcome = CommandWork.bounded(body())
+        handleOutcome(number, outcome, changesStructure: keyspace.hasTouchedStructure)
     }
 }
 

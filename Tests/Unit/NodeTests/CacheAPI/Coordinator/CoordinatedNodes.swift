@@ -134,8 +134,8 @@ final class Board: Sendable {
         var stale: Set<Int> = []
         /// Input that reached any node before this monotonic time is stale.
         var stalledUntil: MonotonicTime = 0
-        var structureAccess = StructureAccess.open
-        /// The next write loses its primary epoch and its cached reply, and the next primary has no majority.
+        var mayLackEntries = false
+        /// The next write loses its primary epoch and its cached reply, and the next primary hides its entries.
         var losesNextWrite = false
         var outside: Set<Int> = []
 
@@ -196,7 +196,7 @@ final class BoardReplicas: ReplicaService {
         let end = board.state.withLock { state in
             if state.losesNextWrite {
                 state.losesNextWrite = false
-                state.structureAccess = .noMajority
+                state.mayLackEntries = true
                 return WriteEnd.refused(.primaryEpochLost)
             }
             state.outcomes[id] = state.outcomes[id] ?? outcome
@@ -208,13 +208,12 @@ final class BoardReplicas: ReplicaService {
         return 0
     }
 
-    func structureAccess(of partition: PartitionID) -> StructureAccess { board.state.withLock { $0.structureAccess } }
     func cacheAccess(of partition: PartitionID, since arrival: Moment?) -> CacheAccess { .open }
 
     var inputMoment: Moment { Moment(monotonic: .zero, wall: .zero) }
 
-    func certainty(of partition: PartitionID) -> ContentCertainty { .sure }
-    func wantStructures(in partition: PartitionID) {}
+    func mayLackEntries(in partition: PartitionID) -> Bool { board.state.withLock { $0.mayLackEntries } }
+    func hasWholeContents(of partition: PartitionID) -> Bool { true }
     func commitDrops() {}
     func durableAccess(of partition: PartitionID) -> DurableAccess { .served }
     func beginRequest(in partition: PartitionID) {}

@@ -181,10 +181,11 @@ import Web
     @Test(arguments: [0, 1]) func aRefusedRetryDoesNotSpeakForTheFirstTry(primary: Int) throws {
         let redis = try client("owner")
         let key = cluster.key(of: primary, "pushed")
-        defer { cluster.board.state.withLock { $0.structureAccess = .open } }
+        defer { cluster.board.state.withLock { $0.mayLackEntries = false } }
         cluster.board.state.withLock { $0.losesNextWrite = true }
         #expect(try redis.ask("RPUSH", key, "1") == "-ERR the request timed out, but may have taken effect")
         #expect(try redis.ask("RPUSH", key, "2").hasSuffix("Nothing was done"))
+        cluster.board.state.withLock { $0.mayLackEntries = false }
         #expect(try redis.ask("LLEN", key) == ":1")
     }
 

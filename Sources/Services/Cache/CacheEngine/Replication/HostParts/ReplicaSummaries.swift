@@ -11,7 +11,8 @@ struct ReplicaSummaries {
         /// Whether this node has a complete copy of the partition but does not serve it as the primary.
         var isFollowing = false
         var isSolo = false
-        var grant = StructureGrant()
+        var mayLackEntries = false
+        var hasWholeContents = false
         var cacheGrant = CacheGrant()
         var isOrphan = false
         var steadyRoute: ReplicaRoute?
