@@ -135,6 +135,20 @@ def test_no_write_to_another_database_runs_without_the_dropped_one_before_it(clu
         0: [], 1: [], 9: [], CACHE: []}
 
 
+def test_a_flush_whose_client_has_gone_deletes_nothing(cluster):
+    with silent(cluster):
+        leavers = [send_and_leave(node, [[flush]]) for flush in ("FLUSHDB", "FLUSHALL") for node in cluster.nodes]
+        assert {last_words(redis) for redis in leavers} == {b""}
+    assert keys_after_all_writes(cluster.nodes, "resident") == [b"resident"]
+
+
+def test_a_short_pause_lets_no_pop_take_an_item_for_a_client_that_has_gone(cluster):
+    store(node := cluster.nodes[-1], [["RPUSH", "tasks", "job"]])
+    with paused(node, 400):
+        assert last_words(send_and_leave(node, [["BRPOP", "tasks", 0]])) == b""
+    assert ask(node, ("LLEN", "tasks"), number=0) == [1]
+
+
 def test_clients_that_hang_up_and_send_again_lose_one_pop_and_repeat_one_push(cluster):
     node = cluster.nodes[-1]
     store(node, [["RPUSH", "tasks", *range(20)]])

@@ -1,14 +1,18 @@
 import CacheEngine
 package import Host
 import Reactor
-import Replication
+package import Replication
 
 extension NodeContext {
     /// Asks the primaries of many partitions at once, each through the coordinator of its loop. The answers are in the
     /// order of `works`. Throws if any is missing.
     ///
-    /// - Parameter isReserved: a transaction on a single node has reserved all partitions, so the work runs directly.
-    package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkError) -> [WalkAnswer] {
+    /// - Parameters:
+    ///   - isReserved: a transaction on a single node has reserved all partitions, so the work runs directly.
+    ///   - client: lets the work be dropped if that client hangs up during an outage.
+    package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false, client: ClientPresence? = nil)
+        async throws(WalkError) -> [WalkAnswer]
+    {
         let cache = cache
         let time = live.requestTime
         let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
@@ -19,7 +23,9 @@ extension NodeContext {
                 let results = Collected<(Int, Result<WalkAnswer, WalkError>)>(from: share.count, completion: done)
                 let coordinator = LoopCache.of(loop).coordinator
                 for index in share {
-                    Self.submit(works[index], to: coordinator, isReserved, time: time) { results.add([(index, $0)]) }
+                    Self.submit(works[index], to: coordinator, isReserved, time: time, client) {
+                        results.add([(index, $0)])
+                    }
                 }
             }
         }
@@ -30,7 +36,7 @@ extension NodeContext {
 
     /// Runs `work` directly on this loop's shard if that is allowed, and otherwise submits it to the coordinator.
     private static func submit(
-        _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: Interval,
+        _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: Interval, _ client: ClientPresence?,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkError>) -> Void
     ) {
         let shard = coordinator.shard
@@ -41,7 +47,9 @@ extension NodeContext {
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))
         }
-        coordinator.submit(work.partition, isRead: isRead, time: time, isPatient: work.isRedisCommand, work) { ending in
+        coordinator.submit(
+            work.partition, isRead: isRead, time: time, isPatient: work.isRedisCommand, client: client, work
+        ) { ending in
             completion(answer(of: ending, to: work))
         }
     }

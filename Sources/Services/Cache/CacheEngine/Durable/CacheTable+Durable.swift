@@ -53,15 +53,20 @@ extension CacheTable {
         changeCopy(localPartition) { $0.byKeyHash.reserve(keys) }
     }
 
-    /// Removes about `keysMax` entries from `localPartition`, without logging the removals. Returns whether any
-    /// entries are left.
+    /// Freeing this much of long structures takes about 10 ms.
+    private static var dropBytesMax: Int { 16 << 20 }
+
+    /// Removes about `keysMax` entries from `localPartition`, or fewer large ones, without logging the removals. Returns
+    /// whether any entries are left.
     mutating func dropSome(at localPartition: Int, keysMax: Int) -> Bool {
         var refs: [UInt32] = []
         var visits: Int = .max
         _ = copies[localPartition].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
+        var bytes = 0
         // A removal shifts the rest of its run in the index, so begin at the end.
-        for ref in refs.reversed() {
+        for ref in refs.reversed() where bytes < Self.dropBytesMax {
             let record = arena.record(ref)
+            bytes += footprint(ref)
             removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
         return partitions[localPartition].index.count > 0

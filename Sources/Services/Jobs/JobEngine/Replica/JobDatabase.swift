@@ -22,6 +22,8 @@ package final class JobDatabase {
     package private(set) var storedCheckpoint: RedoCheckpoint?
     /// See `JobDiskSpace.logShare`.
     var logShare = Int.max
+    /// The same if this were the only partition.
+    var logRoom = Int.max
 
     /// Entries are kept for absent members until they exceed both this size and half of the file. Beyond that, a
     /// snapshot is cheaper.
@@ -218,7 +220,10 @@ extension JobDatabase {
         try machine.forgetExpired()
         if let time { results.retentionCursor = try machine.findOld(from: &retentionCursor, at: time) }
         guard log.bytes > min(Self.logBytesMax, logShare) else { return }
-        let limit = min(max(Self.logBytesMax, try database.usedBytes / 2), logShare)
+        let usedBytes = try database.usedBytes
+        // A member that is sent a large snapshot needs all entries that are written meanwhile, or yet another snapshot.
+        let room = max(logShare, min(usedBytes - log.bytes, logRoom))
+        let limit = min(max(Self.logBytesMax, usedBytes / 2), room)
         while log.bytes > limit, log.state.base != log.state.applied {
             // The older half at a time, because a follower that is only slow needs the newest entries.
             let middle = (log.state.base.index.rawValue + log.state.applied.index.rawValue + 1) / 2

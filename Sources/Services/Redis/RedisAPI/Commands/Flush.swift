@@ -18,6 +18,7 @@ enum Flush {
 
     private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkError) {
         let node = context.node
+        if let database, database.isDurable, !context.isInTransaction { return try await clear([database], context) }
         let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.httpCache)
         let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false
         // A sweep would wait for the partitions that its own transaction has reserved.
@@ -25,10 +26,13 @@ enum Flush {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, callerLoop: context.loop)
         }
 
-        if database == nil, !context.isInTransaction {
-            let partitions = node.live.durableDatabases.compactMap(\.partition)
-            _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
-        }
+        if database == nil, !context.isInTransaction { try await clear(node.live.durableDatabases, context) }
+    }
+
+    /// A flush that ran long after its client had hung up would delete what that client has written since.
+    private static func clear(_ durable: [DatabaseID], _ context: CommandContext) async throws(WalkError) {
+        let works = durable.compactMap(\.partition).map { WalkWork(partition: $0, task: .clear) }
+        _ = try await context.node.askPrimaries(works, client: context.client?.presence)
     }
 
     static func check(_ arguments: Arguments) throws(CommandError) {

@@ -50,6 +50,8 @@ final class ClientSession: @unchecked Sendable {
     /// It is shown every command (MONITOR).
     var isMonitor = false
     var presence: ClientPresence?
+    /// Of the command that CLIENT PAUSE holds back.
+    var isHeldCommandBlocking = false
 
     var requestContext: RequestContext { RequestContext(caller: caller, arrivedAt: arrivedAt, client: presence) }
 

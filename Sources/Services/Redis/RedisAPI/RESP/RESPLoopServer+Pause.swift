@@ -47,7 +47,8 @@ extension RESPLoopServer {
         return !command.isScript || !executor.scripts.declaresNoWrites(command, arguments)
     }
 
-    func hold(_ connection: RESPConnection) {
+    func hold(_ command: Command, of connection: RESPConnection) {
+        connection.session.isHeldCommandBlocking = command.flags.contains(.blocking)
         connection.flow.notePause()
         held[connection.session.id] = connection
     }
@@ -56,7 +57,8 @@ extension RESPLoopServer {
 extension RESPConnection {
     /// A held connection is not read, so its command came with the latest input.
     func dropIfGoneDuringHold() -> Bool {
-        presence.dropIfGone(afterWaiting: connection.loop.monotonicNow.since(session.latestAt))
+        guard !session.isHeldCommandBlocking else { return presence.dropIfGone() }
+        return presence.dropIfGone(afterWaiting: connection.loop.monotonicNow.since(session.latestAt))
     }
 
     fileprivate func resumeAfterPause() {
