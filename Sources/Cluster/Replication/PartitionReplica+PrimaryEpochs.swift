@@ -129,14 +129,13 @@ extension PartitionReplica {
         claim(living: living)
     }
 
-    /// Takes over (cache rule: takeover). If no complete copy is alive, or there are no terms, the primary epoch is
-    /// partial until the primary has read every node that may hold entries.
+    /// Takes over (cache rule: takeover). If no complete copy is alive, the primary epoch is partial until the primary
+    /// has read every node that may hold entries.
     private mutating func claim(living: [CopyID]) {
         var missed = Set(record?.missed ?? [])
-        if living.isEmpty || !followsTermRules {
-            // Any node may have been the last to stop. Without terms, a copy may not know that it has been removed
-            // (cache rule: old data).
-            if !followsTermRules || (record == nil && settings.isAfterCleanStop) { missed.formUnion(view.order) }
+        if living.isEmpty {
+            // Any node may have been the last to stop.
+            if record == nil, settings.isAfterCleanStop { missed.formUnion(view.order) }
             missed.formUnion(view.rosterOwners)
             missed.formUnion((record?.complete ?? []).map(\.node))
             missed = missed.filter(view.isKnown)

@@ -24,6 +24,8 @@ struct PrimaryState: Sendable {
     var equal: Set<NodeID> = []
     /// When each peer was last found equal or empty, on the hybrid clock.
     var confirmed: [NodeID: UInt64] = [:]
+    /// Without terms, the peers whose entries this primary epoch has fetched (cache rule: old data).
+    var read: Set<NodeID> = []
     /// Peers that hold entries which they should not keep, and wait to be read and dismissed.
     var volunteers: Set<NodeID> = []
     /// Peers that were found empty and have not followed since. The value is the link on which that was found; the
