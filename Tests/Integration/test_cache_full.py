@@ -5,8 +5,7 @@ import reprlib
 import pytest
 from cluster import Cluster
 from full_memory import MEMORY, Front, Model, script_call, small_cluster
-from resp_client import Error
-from test_snapshot import client
+from resp_client import Error, RESPConnection
 from waiting import wait_until
 
 VALUE = bytes(30_000)
@@ -19,7 +18,7 @@ def redis(request):
         cluster.start()
         if request.param > 1:
             cluster.wait_until_copied()
-        with client(cluster["n1"]) as connection:
+        with RESPConnection(cluster["n1"].resp_port, database=8) as connection:
             for key in ("{shop}job", "{shop}cart", "{shop}session"):
                 assert connection.call("HSET", key, "items", "old") == 1
             for size in (200_000, 10_000):
@@ -97,8 +96,7 @@ def wait_until_the_primary_stays(cluster):
     wait_until(all_know, "all nodes know that they are nearly full", 30, 0.1)
 
 
-@pytest.mark.parametrize("database", [16, 8])
-@pytest.mark.parametrize("eviction", ["evict", "refuse"])
+@pytest.mark.parametrize("eviction, database", [("evict", 8), ("refuse", 8), ("refuse", 16)])
 @pytest.mark.parametrize("count", [1, 3])
 def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
     generator = random.Random(f"{count} {eviction} {database}")

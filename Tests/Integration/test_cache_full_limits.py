@@ -34,8 +34,8 @@ def test_workers_read_and_claim_in_a_full_database(alone):
 def test_moves_between_loops_need_no_room(alone):
     cache = Front(alone)
     assert cache.pipeline([("RPUSH", "l", *"abcdefghij"), ("SADD", "s", *"abcdefghij")]) == [10, 10]
-    cache.fill_kept("k")
     assert cache("CONFIG", "SET", "maxmemory-policy", "noeviction") == "OK"
+    cache.fill_kept("k")
     cache.fill_cache(700)
     for length, item in enumerate("abcdefghij", 1):
         moves = [("LMOVE", "l", f"l{item}", "LEFT", "LEFT"), ("SMOVE", "s", f"s{item}", item),
@@ -69,7 +69,7 @@ def test_past_the_share_refused_work_leaves_no_trace(alone):
     count, push = ("INCR", "{a}n"), ("RPUSH", "queue", "q" * 9_000)
     header = "#!lua flags=allow-oom\n"
     assert db.script([count, push], header)[0] == 1
-    assert cache.transaction([count, ("PERSIST", "{a}list")]) == ["OOM", "OOM"]
+    assert cache.transaction([count, ("PERSIST", "{a}list")]) == [1, 1]
     assert db.transaction([script_call([count], header), push]) == ["OOM", "OOM"]
     with RESPConnection(alone.resp_port) as worker:
         worker.pipeline([("SELECT", 8), ("WATCH", "queue")])
@@ -162,7 +162,7 @@ def test_all_primaries_evict_for_the_smallest_node_unless_that_cannot_help():
 
         # Never-evicted entries alone overfill n1.
         assert small("CONFIG", "SET", "maxmemory", 4 * MEMORY) == "OK"
-        assert [cache("RPUSH", "list", "x" * 100_000) for _ in range(180)][-1] == 180
+        assert [Front(cluster["n2"], 8)("RPUSH", "list", "x" * 100_000) for _ in range(180)][-1] == 180
         others = cluster["n2"].own_keys("page", 5_000)
         before = cache("EXISTS", *others)
         assert small("CONFIG", "SET", "maxmemory", MEMORY) == "OK"

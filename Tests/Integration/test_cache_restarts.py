@@ -146,45 +146,6 @@ def test_a_drained_node_saves_no_copies(cluster):
     assert ask_each_list(node, "LLEN") == [LENGTH] * COUNT
 
 
-@pytest.mark.parametrize("loops", [1, 3])
-def test_never_evicted_entries_are_loaded_into_a_full_cache(start_cluster, loops):
-    cluster = start_cluster(1, settings=saving("64MiB", loops=loops))
-    node = cluster["n1"]
-    # Each of these lists takes two parts in the snapshot.
-    assert ask_each_list(node, "RPUSH", *[bytes(150)] * LENGTH) == [LENGTH] * COUNT
-    hashes = [f"hash-{number}" for number in range(1_000)]
-    with client(node) as redis:
-        assert set(redis.pipeline(("HSET", key, "field", 1) for key in hashes)) == {1}
-        for number in range(4_000):
-            redis.call("SET", f"page-{number}", bytes(20_000))
-    assert ask(node, ("SET", "grouped", "value")) == [OK]
-    assert node.stop() == 0
-    # With less memory, the cache is certain to be full before the file ends.
-    cluster.settings, cluster.generation = saving("32MiB", loops=loops), 2
-    cluster.give_settings(node)
-    cluster.start(settled=False)
-    assert int(said(node, "cache read from disk")["unfitting"]) > 0
-    with client(node) as redis:
-        wait_until(lambda: redis.call("SET", "page", bytes(20_000)) == OK, "eviction pays the overdraft back")
-        assert redis.call("EXISTS", *hashes) == len(hashes)
-    assert ask(node, ("GET", "grouped")) == [b"value"]
-    assert ask_each_list(node, "LLEN") == [LENGTH] * COUNT
-
-
-def test_never_evicted_entries_overdraw_by_a_quarter_at_most(start_cluster):
-    cluster = start_cluster(1, settings=saving("128MiB"))
-    node = cluster["n1"]
-    # One MiB for each list.
-    assert ask_each_list(node, "RPUSH", *[bytes(1 << 14)] * 64) == [64] * COUNT
-    assert node.stop() == 0
-    cluster.settings, cluster.generation = saving("32MiB"), 2
-    cluster.give_settings(node)
-    cluster.start(settled=False)
-    lengths = ask_each_list(node, "LLEN")
-    assert set(lengths) == {0, 64} and 32 < lengths.count(64) <= 40
-    assert int(said(node, "cache read from disk")["unfitting"]) == lengths.count(0)
-
-
 def test_a_single_node_takes_any_keys_from_its_first_moment(start_cluster):
     node = start_cluster(1, settings=saving(loops=2))["n1"]
 

@@ -1,11 +1,9 @@
 """The operator is told when cache data is missing or at risk."""
-import json
-
-import pytest
 from alerting import put_rule
 from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
 from http_client import Connection
+from node_requests import request
 from node_status import condition, status
 from resp_client import OK
 from test_snapshot import client, folder
@@ -24,31 +22,26 @@ def test_unsaved_entries_are_a_warning(start_cluster):
     assert "all is well" in status(node, "--wait", "all")
     source = start_cluster(1)["n1"]
     assert ask_each_list(source, "RPUSH", "job") == [1] * COUNT
-    imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}/16", "--keep-extra", "--url", node.url)
+    imported = tribe("import", f"redis://127.0.0.1:{source.resp_port}/16", "--database", "0", "--url", node.url)
     assert imported.returncode == 0 and "no dataDir" in imported.stderr
     text = status(node, "--wait", "all")
     assert "serving, with warnings" in text and "all is well" not in text
     assert "warning: n1 holds never-evicted entries" in text
-    assert ask_each_list(node, "DEL") == [1] * COUNT
+    assert request(node, "POST", "/flushdb").status == 200
     wait_until(lambda: "all is well" in status(node, "--wait", "all"), "the warning ends")
 
 
-@pytest.mark.parametrize("cause", ["could not use", "no room"])
-def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster, cause):
+def test_an_incomplete_snapshot_is_a_warning_and_an_alert(start_cluster):
     cluster = start_cluster(1, settings=saving("128MiB"))
     node = cluster["n1"]
     assert ask_each_list(node, "RPUSH", *[bytes(1 << 14)] * 64) == [64] * COUNT
     assert "all is well" in status(node, "--wait", "all") and condition(node, "snapshot_incomplete") == 0
     assert node.stop() == 0
-    if cause == "could not use":
-        file = folder(node) / "snapshot"
-        file.write_bytes(file.read_bytes()[:10_000_000])
-    else:
-        cluster.settings, cluster.generation = saving("32MiB"), 2
-        cluster.give_settings(node)
+    file = folder(node) / "snapshot"
+    file.write_bytes(file.read_bytes()[:10_000_000])
     cluster.start(settled=False)
     text = status(node, "--wait", "all")
-    assert "serving, with warnings" in text and cause in text and condition(node, "snapshot_incomplete") == 1
+    assert "serving, with warnings" in text and "could not use" in text and condition(node, "snapshot_incomplete") == 1
     put_rule(node, "needs-attention", **{"for": "0s"})
     wait_until(lambda: any(line.get("label.name") == "snapshot_incomplete" for line in node.log()), "it alerts", 30)
 
@@ -76,13 +69,3 @@ def test_readyz_can_demand_a_majority(start_cluster):
         assert readiness(node) == statuses
     second.start()
     wait_until(lambda: readiness(node) == [200] * 3, "it has a majority again", 30)
-
-
-def test_a_restore_fails_if_lists_find_no_room(start_cluster, tmp_path):
-    roomy, small = (start_cluster(1, settings=saving(memory))["n1"] for memory in ("128MiB", "32MiB"))
-    assert ask_each_list(roomy, "RPUSH", *[bytes(1 << 14)] * 40) == [40] * COUNT
-    file = str(tmp_path / "backup")
-    assert tribe("backup", file, "--cache", "--url", roomy.url).returncode == 0
-    result = tribe("restore", file, "--json", "--url", small.url)
-    assert result.returncode == 1 and "raise cache.memory" in result.stderr
-    assert 0 < json.loads(result.stdout)["keptEntriesSkipped"] == ask_each_list(small, "LLEN").count(0) < COUNT

@@ -137,8 +137,11 @@ def test_no_write_to_another_database_runs_without_the_dropped_one_before_it(clu
 
 def test_a_flush_whose_client_has_gone_deletes_nothing(cluster):
     with silent(cluster):
-        leavers = [send_and_leave(node, [[flush]]) for flush in ("FLUSHDB", "FLUSHALL") for node in cluster.nodes]
-        assert {last_words(redis) for redis in leavers} == {b""}
+        # It also waits for the disk with the other databases, whose logs are not silent yet.
+        flushing_all = send_and_leave(cluster.nodes[-1], [["FLUSHALL"]])
+        assert {last_words(send_and_leave(node, [["FLUSHDB"]])) for node in cluster.nodes} == {b""}
+        let_last(WAIT_SECONDS)
+    assert last_words(flushing_all) == b""
     assert keys_after_all_writes(cluster.nodes, "resident") == [b"resident"]
 
 

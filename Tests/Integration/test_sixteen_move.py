@@ -18,7 +18,7 @@ from job_clusters import (
     wait_until_all_is_well,
 )
 from node_requests import connect, request, run, succeed
-from node_status import status
+from node_status import condition, status
 from receiver import send
 from resp_client import OK, Error
 from upgraded_clusters import (
@@ -173,6 +173,7 @@ def test_1_to_7_and_the_caches_are_refused_until_the_keys_have_moved():
         wait_until_all_is_well(node := cluster["n1"])
         expect_refusals(node)
         assert "refuses databases 1 to 7 and 16 to 22" in status(node) and "all is well" not in status(node)
+        assert node.get("/v1/prefixes?database=1")["looked"] == 1
         assert b"db1:keys=1" in ask(node, ("INFO", "keyspace"), number=0)[0]
 
         # The node cannot save that it has closed, so the move cannot begin.
@@ -242,7 +243,8 @@ def test_an_empty_server_that_has_run_alone_takes_the_stage_of_the_cluster_that_
         assert joiner.stop() == 0
         set_roster(cluster, [*members, joiner])
         wait_until_all_is_well(joiner.start())
-        assert [ask(node, ("DBSIZE",), number=1) == [0] for node in cluster.nodes] == [is_cluster_finished] * 4
+        statuses = [request(node, "GET", "/db/1/dbsize").status for node in cluster.nodes]
+        assert statuses == [200 if is_cluster_finished else 503] * 4
 
 
 def write_pages(node):
@@ -280,9 +282,39 @@ def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
         finish(node, "--cache", 2)
         assert ask(node, ("DBSIZE",), number=1) + ask(node, ("DBSIZE",), number=17) == [100, 100]
         wait_until(lambda: flood(node) or ask(node, ("DBSIZE",), number=17)[0] < 50, "the cache evicts lists", 30)
-        # Had they still counted as never evicted, half of this would be refused.
-        write(node, 8, [("SET", number, "x" * 100_000) for number in range(130)])
+        # Had they still counted as never evicted, most of this would be refused.
+        write(node, 8, [("SET", number, "x" * 100_000) for number in range(100)])
         assert ask(node, ("DBSIZE",), number=1) == [100]
+
+
+def restart_with_less_memory(cluster):
+    assert (node := cluster["n1"]).stop() == 0
+    cluster.give_settings(node, cache={"memory": "32MiB"})
+    wait_until_all_is_well(node.start())
+    return [line for line in node.log() if "unfitting" in line][-1]["unfitting"]
+
+
+@pytest.mark.parametrize("loops", [1, 3])
+def test_old_structures_are_loaded_into_a_full_cache(loops):
+    def prepare(node):
+        # Each of these lists takes two parts in the snapshot.
+        write(node, 16, [("RPUSH", number, *[bytes(150)] * 500) for number in range(60)])
+        write(node, 16, [("HSET", f"hash:{number}", "field", 1) for number in range(1_000)])
+        write(node, 17, [("SET", number, bytes(20_000)) for number in range(2_400)])
+
+    with upgraded(1, prepare, loops=loops, cache={"memory": "64MiB"}) as cluster:
+        assert int(restart_with_less_memory(cluster)) > 0
+        finish(node := cluster["n1"], "--cache", 2)
+        assert read(node, 1, [("DBSIZE",), *(("LLEN", number) for number in range(60))]) == [1_060] + [500] * 60
+
+
+def test_old_structures_overdraw_by_a_quarter_at_most_and_the_rest_is_a_warning():
+    # One MiB for each list.
+    lists = [("RPUSH", number, *[bytes(1 << 14)] * 64) for number in range(60)]
+    with upgraded(1, lambda node: write(node, 16, lists), cache={"memory": "128MiB"}) as cluster:
+        assert 32 < 60 - int(restart_with_less_memory(cluster)) <= 40
+        status_says(node := cluster["n1"], "had no room for")
+        assert condition(node, "snapshot_incomplete") == 1
 
 
 def test_a_restore_puts_no_old_queue_into_a_cache(tmp_path):

@@ -18,7 +18,10 @@ enum PrefixSurvey {
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let prefix = exchange[CacheListing.prefix] ?? []
-        let database = exchange[database].map { DatabaseNumber.all[$0].database } ?? .httpCache
+        let number = exchange[database].map { DatabaseNumber.all[$0] }
+        // Until the move of databases 1 to 7, the dashboard lists a cache under its old number.
+        let database =
+            DatabaseID.caches.first { service.node.live.number(of: $0) == number } ?? number?.database ?? .httpCache
         var filter = KeyFilter()
         filter.prefix = prefix
         filter.permitted = service.boundToken(of: exchange)?.keys
