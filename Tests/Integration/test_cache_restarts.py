@@ -6,11 +6,9 @@ from contextlib import suppress
 import pytest
 from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
-from durable_groups import ask
 from job_clusters import planned
 from receiver import send
-from resp_client import OK
-from test_snapshot import client, folder, metric, said
+from test_snapshot import client, folder, metric
 from waiting import wait_until
 
 LENGTH = 500

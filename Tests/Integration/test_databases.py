@@ -100,7 +100,6 @@ def test_only_one_of_several_moves_gets_the_key(node, db, select):
 
 @pytest.mark.parametrize("write", ["SET", "RPUSH"])
 def test_renames_that_lose_a_race_leave_no_copy(node, db, select, write):
-    """Most targets are the first key of their partition, which therefore has no lease for structures yet."""
     movers = [select(node, 16) for _ in range(3)]
     for number in range(60):
         source, targets = f"source:{number}", [f"target:{number}:{place}" for place in range(3)]

@@ -9,7 +9,6 @@ from cluster import tribe
 from redis_contents import contents, run, run_import, url
 from servers import TRIBE, Redis
 from upgraded_clusters import finish, upgraded
-from waiting import wait_until
 
 
 @pytest.fixture

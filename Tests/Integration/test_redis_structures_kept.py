@@ -98,7 +98,7 @@ def test_a_stand_in_pulls_a_list_that_it_lacks(start_cluster):
         assert tree_bytes(third) > 8_000 * len(ITEM)
 
 
-def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_lease(start_cluster):
+def test_pipelined_pushes_keep_their_order_through_a_takeover(start_cluster):
     cluster = start_cluster()
     cluster.wait_until_copied()
     first, second = primary(cluster)
@@ -109,7 +109,7 @@ def test_pipelined_pushes_keep_their_order_while_the_new_primary_waits_for_its_l
         wait_until(lambda: primary_id(third) == second.id, "a takeover")
         for number in range(1, 30):
             redis.send(encode("RPUSH", "{q}queue", number))
-            # The timeout spreads the pushes over the wait.
+            # The timeout spreads the pushes over the new primary's election.
             clock.call("XREAD", "BLOCK", 20, "STREAMS", "nothing", 0)
         assert [redis.read() for _ in range(1, 30)] == list(range(2, 31))
 
@@ -135,7 +135,7 @@ def test_a_snapshot_and_a_backup_hold_every_type(start_cluster, tmp_path):
         assert contents(redis) == before
 
 
-@pytest.mark.parametrize("database", [17, 8])
+@pytest.mark.parametrize("database", [2, 8])
 def test_a_queue_is_never_evicted_and_drains_when_memory_is_full(start_cluster, database):
     node = start_cluster(1, settings={"loops": 2}).nodes[0]
     with client(node, database) as redis, client(node, 16) as cache:

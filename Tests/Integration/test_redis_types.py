@@ -150,7 +150,7 @@ def test_a_token_for_some_keys_is_held_to_them(start_node, tmp_path):
 
 
 def test_a_move_without_room_loses_nothing(start_node):
-    with RESPConnection(start_node(memory="16MiB").resp_port) as connection:
+    with RESPConnection(start_node(memory="16MiB").resp_port, database=8) as connection:
         item = b"x" * 200_000
         assert connection.pipeline([["RPUSH", "{a}list", item], ["SADD", "{a}set", item]]) == [1, 1]
         for size in (100_000, 1_000):

@@ -283,12 +283,13 @@ def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
         assert ask(node, ("DBSIZE",), number=1) + ask(node, ("DBSIZE",), number=17) == [100, 100]
         wait_until(lambda: flood(node) or ask(node, ("DBSIZE",), number=17)[0] < 50, "the cache evicts lists", 30)
         # Had they still counted as never evicted, most of this would be refused.
-        write(node, 8, [("SET", number, "x" * 100_000) for number in range(100)])
+        assert {ask(node, ("SET", number, "x" * 100_000), number=8)[0] for number in range(100)} == {OK}
         assert ask(node, ("DBSIZE",), number=1) == [100]
 
 
 def restart_with_less_memory(cluster):
-    assert (node := cluster["n1"]).stop() == 0
+    node = cluster["n1"]
+    assert node.stop() == 0
     cluster.give_settings(node, cache={"memory": "32MiB"})
     wait_until_all_is_well(node.start())
     return [line for line in node.log() if "unfitting" in line][-1]["unfitting"]
@@ -313,8 +314,7 @@ def test_old_structures_overdraw_by_a_quarter_at_most_and_the_rest_is_a_warning(
     lists = [("RPUSH", number, *[bytes(1 << 14)] * 64) for number in range(60)]
     with upgraded(1, lambda node: write(node, 16, lists), cache={"memory": "128MiB"}) as cluster:
         assert 32 < 60 - int(restart_with_less_memory(cluster)) <= 40
-        status_says(node := cluster["n1"], "had no room for")
-        assert condition(node, "snapshot_incomplete") == 1
+        assert "had no room for" in status(cluster["n1"]) and condition(cluster["n1"], "snapshot_incomplete") == 1
 
 
 def test_a_restore_puts_no_old_queue_into_a_cache(tmp_path):
