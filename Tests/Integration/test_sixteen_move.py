@@ -341,7 +341,8 @@ def test_of_two_finishes_at_once_one_gets_its_choice_and_the_other_is_told():
 
 
 def test_the_finish_is_refused_unless_the_keys_fit_in_memory_and_on_disk():
-    with upgraded(1, lambda node: write(node, 16, [("SET", number, "x" * 100_000) for number in range(250)])) as cluster:
+    pages = [("SET", number, "x" * 100_000) for number in range(250)]
+    with upgraded(1, lambda node: write(node, 16, pages)) as cluster:
         node = cluster["n1"]
         refusal = refusal_of_finish(node, caches=[])
         assert "n1 has room for 21.3 MiB in its memory. Raise cache.memory, or keep a database as a cache" in refusal
@@ -377,7 +378,11 @@ def test_a_crash_of_a_single_node_keeps_the_sealed_databases_and_the_status_name
 
 def test_long_structures_move_and_a_node_that_has_lost_its_registry_stays_finished():
     before = []
-    with upgraded(1, lambda node: before.extend(ask(node, *WRITES, *READS, number=20)[len(WRITES):]), loops=2) as cluster:
+
+    def prepare(node):
+        before.extend(ask(node, *WRITES, *READS, number=20)[len(WRITES):])
+
+    with upgraded(1, prepare, loops=2) as cluster:
         node = cluster["n1"]
         finish(node, "--cache", 1)
         assert node.stop() == 0

@@ -56,8 +56,8 @@ extension CacheTable {
     /// Freeing this much of long structures takes about 10 ms.
     private static var dropBytesMax: Int { 16 << 20 }
 
-    /// Removes about `keysMax` entries from `localPartition`, or fewer large ones, without logging the removals. Returns
-    /// whether any entries are left.
+    /// Removes about `keysMax` entries from `localPartition`, or fewer large ones, without logging the removals.
+    /// Returns whether any entries are left.
     mutating func dropSome(at localPartition: Int, keysMax: Int) -> Bool {
         var refs: [UInt32] = []
         var visits: Int = .max
