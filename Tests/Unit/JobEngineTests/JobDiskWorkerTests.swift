@@ -69,6 +69,19 @@ final class JobDiskWorkerTests {
         #expect(HostFile.isMissing(file.redoLog + ".new"))
     }
 
+    /// Job rule: log compaction. The file has about 200 KB each of jobs and of log, and a share of 20 KB.
+    @Test(arguments: [(20_000, 0...20_000), (120_000, 50_000...120_000), (1 << 20, 190_000...250_000)])
+    func aShortDiskKeepsAsMuchLogAsDataIfItHasRoom(room: Int, kept: ClosedRange<Int>) throws {
+        apply(.members(Self.pair))
+        let job = NewJob.make { $0.payload = [UInt8](repeating: 49, count: 10_000) }
+        for _ in 0..<20 { apply(.command(JobEntry(.enqueue(EnqueueRequest(queue: "q", jobs: [job])), time: 1).bytes)) }
+        checkpoint()
+        let copy = try copyWithoutLog()
+        (copy.logShare, copy.logRoom) = (20_000, room)
+        _ = try copy.stage([.tidy(time: nil)])
+        #expect(kept.contains(copy.log.bytes))
+    }
+
     // MARK: Checkpoints
 
     @Test func aCheckpointIsInTheDatabaseBeforeItsRedoLogIsUsed() throws {

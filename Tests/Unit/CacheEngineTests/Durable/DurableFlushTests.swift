@@ -41,6 +41,17 @@ struct DurableFlushTests {
         return keys(of: node)
     }
 
+    @Test func aSliceOfLargeValuesEndsAfterSixteenMebibytes() throws {
+        let node = try DatabaseNode()
+        for number in 0..<40 {
+            let name = Array("large\(number)".utf8)
+            try node.harness.putPlain(testDatabase.key(for: name.span), [UInt8](repeating: 1, count: 1 << 19))
+        }
+        let localPartition = node.harness.table.localPartition(of: testDatabase)
+        let hasMore = node.harness.table.dropSome(at: localPartition, keysMax: 1_000)
+        #expect(hasMore && keys(of: node) == 8)
+    }
+
     @Test func theClearIsStoredBeforeTheKeysAreDropped() throws {
         flush()
         primary.step(log)
