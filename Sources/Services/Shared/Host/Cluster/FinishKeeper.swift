@@ -1,7 +1,7 @@
 import Reactor
 
 /// Keeps the key of `UpgradeGate.finish` in the data directory too, and writes it to a registry that lacks it. A node
-/// that had lost its registry would otherwise offer a way back that its files no longer allow. Used on the first loop.
+/// that had lost its registry would otherwise offer a way back that its files no longer allow.
 package final class FinishKeeper: @unchecked Sendable {
     // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
