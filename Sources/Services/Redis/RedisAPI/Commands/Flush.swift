@@ -11,11 +11,17 @@ enum Flush {
     /// - Parameter database: nil for all of them.
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         try check(list.arguments)
-        // Whatever one partition says, others may already have been emptied.
-        guard (try? await remove(database, context)) != nil else { throw CommandError.outcomeUnknown }
+        do {
+            try await remove(database, context)
+        } catch {
+            // Whatever one partition says, others may already have been emptied.
+            throw CommandError.outcomeUnknown
+        }
         return .ok
     }
 
+    /// Inlined into `run`, which throws another type, this crashes the compiler in the optimised build for tests.
+    @inline(never)
     private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkError) {
         let node = context.node
         if let database, database.isDurable, !context.isInTransaction { return try await clear([database], context) }
