@@ -5,6 +5,7 @@ import pytest
 from chaos.list_ledger import Outcome
 from operators.actions import Operator
 from operators.checks import spares_primaries
+from operators.memory import Sample, growths
 from operators.model import ABSENT, JobModel, KeyModel, Value
 from operators.steps import KINDS, Shape, Step, draw, parse
 
@@ -107,3 +108,13 @@ def test_loads_count_only_while_the_log_keeps_its_majority() -> None:
     assert not spares_primaries(Step("cut", 1), Shape(2), victims=1)
     assert not spares_primaries(Step("kill-two", 1), Shape(5), victims=2)
     assert spares_primaries(Step("cut", 1), Shape(3, previous=1), victims=1)
+
+
+def test_memory_that_rises_with_each_step_or_each_life_is_a_fault_and_warming_up_is_not():
+    def faults(mib, count=400):
+        return list(growths([Sample(number // 10, mib(*divmod(number, 10))) for number in range(count)]))
+
+    assert faults(lambda life, age: 70 + 20 * min(age, 3) + 30 * (life % 2)) == []
+    assert faults(lambda _, age: 70 + 5 * age) == ["a node that keeps running grows by 5.0 MiB in a median step"]
+    assert ["in its last" in fault for fault in faults(lambda life, _: 70 + 2 * life)] == [True]
+    assert faults(lambda _, age: 70 + 5 * age, count=100) == []

@@ -7,4 +7,5 @@
     actions.py      what each step does to the fleet
     key_clients.py, job_client.py, traffic.py      the clients, and the threads that pace them
     checks.py       what must hold for the nodes after a step
+    memory.py       whether their memory stays flat over the whole walk; pure
 """

@@ -7,7 +7,6 @@ import soak_backup
 import soak_damage
 import soak_differential
 import soak_disks
-import soak_everything
 import soak_fuzz
 import soak_kubernetes
 import soak_membership
@@ -28,9 +27,9 @@ from servers import raise_descriptor_limit
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
-    "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
-    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes,
-    "disks": soak_disks, "wagtail": soak_wagtail, "outbox": soak_outbox}
+    "outage": soak_outage, "structures": soak_structures, "twenty": soak_twenty, "operators": soak_operators,
+    "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes, "disks": soak_disks,
+    "wagtail": soak_wagtail, "outbox": soak_outbox}
 
 
 def parse_arguments() -> argparse.Namespace:

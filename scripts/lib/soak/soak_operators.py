@@ -1,4 +1,4 @@
-"""A random walk through what operators do to a cluster loses no durable key and no job."""
+"""A random walk through what operators do to a cluster loses no durable key and no job, and leaks no memory."""
 import argparse
 import shutil
 import signal
@@ -14,7 +14,7 @@ from chaos.results import FINDINGS_TOLD_MAX
 from chaos.stage import say
 from http_client import BrokenAnswer
 from network import Network
-from operators import checks, steps
+from operators import checks, memory, steps
 from operators.actions import Operator
 from operators.fleet import Broken, Fleet
 from operators.steps import KINDS, NODES_MAX, Step
@@ -27,6 +27,7 @@ class Walk:
         self.faults = traffic.journal.faults
         self.taken: list[Step] = []
         self.told_count = 0
+        self.samples: list[memory.Sample] = []
 
     def run(self, plan: Iterable[Step]) -> None:
         """Goes on after a fault, unless the cluster is broken."""
@@ -35,6 +36,8 @@ class Walk:
             for step in plan:
                 self._take(step)
                 self._tell_faults()
+            self.faults.extend(memory.growths(self.samples))
+            self._tell_faults()
         except (Broken, BrokenAnswer, OSError, RuntimeError, subprocess.TimeoutExpired) as error:
             self._tell_faults()
             self.faults.append(f"the walk has ended early: {error}")
@@ -66,6 +69,12 @@ class Walk:
         if checks.spares_primaries(step, shape, len(operator.victims)):
             self.faults.extend(checks.needless_loads([each for each in primaries if each.node not in operator.victims]))
         self.fleet.require_alive()
+        self._sample_memory()
+
+    def _sample_memory(self) -> None:
+        samples = [memory.Sample(node.pids[0], node.resident_bytes() / (1 << 20)) for node in self.fleet.nodes]
+        say("    MiB of memory: " + " ".join(f"{sample.mib:.0f}" for sample in samples))
+        self.samples += samples
 
     def _announce(self, step: Step, primaries: list[checks.Primary]) -> None:
         """The time is in UTC, as in the nodes' logs."""
