@@ -2,7 +2,6 @@
 import re
 import shutil
 import sys
-from collections.abc import Iterator
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,9 +11,9 @@ import report
 
 sys.path.append(str(Path(__file__).parents[2] / "scripts/lib/bench"))
 import bench
+import bench_costs
 import bench_groups
 import bench_tails
-import bench_writes
 
 PAGES = ["benchmarks.md", "internals/measurements.md"]
 SECTION = re.compile(r"<!-- begin (\S+) -->\n(.*?)<!-- end \1 -->", re.DOTALL)
@@ -34,19 +33,11 @@ def docs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.fixture(autouse=True)
 def no_servers(monkeypatch: pytest.MonkeyPatch) -> None:
     load = SimpleNamespace(rate=1000, median_ms=1, p99_ms=2, p999_ms=3)
-    for module in (bench_tails, bench_writes):
-        monkeypatch.setattr(module, "run", lambda *_, **__: load)
-        monkeypatch.setattr(module, "queue", lambda *_: nullcontext([]))
-        monkeypatch.setattr(module, "make_redis", lambda: nullcontext(SimpleNamespace(port=0)))
-        monkeypatch.setattr(module, "recorded_enqueue", lambda _: b"")
+    monkeypatch.setattr(bench_tails, "run", lambda *_, **__: load)
+    monkeypatch.setattr(bench_tails, "queue", lambda *_: nullcontext([]))
+    monkeypatch.setattr(bench_tails, "make_redis", lambda: nullcontext(SimpleNamespace(port=0)))
+    monkeypatch.setattr(bench_tails, "recorded_enqueue", lambda _: b"")
     monkeypatch.setattr("rabbitmq_cluster.quorum_queue", lambda _: nullcontext(SimpleNamespace(servers=[])))
-
-    def sets(programs: dict[str, Path], count: int, _: float) -> Iterator[tuple[str, str, float]]:
-        for side in [*programs, "redis"]:
-            yield bench_writes.WRITTEN, side, 4
-            yield from ((bench_writes.name("SET", clients, count), side, 1000) for clients in (1, 50))
-
-    monkeypatch.setattr(bench_writes, "sets", sets)
 
 
 def run(*words: str) -> dict[str, str]:
@@ -87,18 +78,29 @@ def test_slow_enqueues_need_no_earlier_program() -> None:
     assert len(rows) == 12 and {row.split("|")[3] for row in rows} == {"tribe", "RQ", "RabbitMQ"}
 
 
-def test_synced_writes_enter_only_the_rows_that_no_other_section_has() -> None:
-    assert run("writes", "--write")["writes"].splitlines()[2:] == [
-        "||tribe|redis|", "|-|-:|-:|", "|KB written for a lone SET, 1 node|4.0|4.0|",
-        "|enqueues/s, 1 at a time, 1 node|1,000|1,000|"]
+def test_costs_fill_three_sections_and_show_the_worst_everyday_commands(monkeypatch: pytest.MonkeyPatch) -> None:
+    def compare(row, *_):
+        redis = bench_costs.Cost(1, 1, 1, 1)
+        return {"tribe": redis._replace(cpu_microseconds=7 if "HLEN" in row.name else 1), "redis": redis}
+
+    monkeypatch.setattr(bench_costs, "start_sides", lambda *_: nullcontext({}))
+    monkeypatch.setattr(bench_costs, "compare", compare)
+    changed = run("costs", "--write")
+
+    assert set(changed) == {"costs", "durable-costs", "everyday-costs"}
+    assert "|three nodes: RPOPLPUSH" in changed["costs"] and "|an enqueue" in changed["durable-costs"]
+    assert changed["everyday-costs"].count("|1.00||\n|`HLEN big:hash`|7.00|1.00|\n") == 2
 
 
-@pytest.mark.parametrize("name", ["tails", "writes"])
-def test_a_comparison_is_printed_and_never_written(name: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(name, "--previous", "old/tribe") == {}
+def test_a_chosen_row_brings_the_rows_that_write_its_keys() -> None:
+    assert [row.name for row in bench_costs.choose(["ZRANGE of ten"])] == ["ZADD", "ZRANGE of ten"]
+
+
+def test_a_comparison_is_printed_and_never_written(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run("tails", "--previous", "old/tribe") == {}
     assert "vs previous" in capsys.readouterr().out
     with pytest.raises(SystemExit):
-        run(name, "--previous", "old/tribe", "--write")
+        run("tails", "--previous", "old/tribe", "--write")
     assert "not both" in capsys.readouterr().err
 
 

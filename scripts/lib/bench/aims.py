@@ -14,16 +14,7 @@ FLOOR_SHARE = 0.8
 # By benchmark and target: the recorded figure, from the tables of docs/benchmarks.md and internals/measurements.md.
 # Raise an entry when a release does better, and remove it once the aim is met.
 RECORDED: dict[str, dict[str, float]] = {
-    "resp": {
-        "SET, depth 1 vs redis": 0.97,
-    },
     "cluster": {"GET, tribe / redis per CPU second": 0.99},
-    "types": {
-        "HSET, depth 32 vs redis": 0.83,
-        "LPUSH, depth 32 vs redis": 0.85,
-        "RPOP, depth 32 vs redis": 0.72,
-        "ZRANGE, depth 32 vs redis": 0.85,
-    },
     "costs": {
         "SET, CPU": 1.06,
         "EVALSHA, CPU": 1.18,
@@ -49,13 +40,6 @@ RECORDED: dict[str, dict[str, float]] = {
     "tails": {"p99 at a fixed rate, 3 nodes, vs previous": 0.58},
     "http": {"GET, CPU per request, two loops / one": 1.16},
     "count": {"enqueue, thousands of instructions": 315},
-    "writes": {
-        # The manual has this row under `groups`.
-        "SET/s, 1 at a time, 1 node, vs redis": 0.67,
-        "enqueues/s, 1 at a time, 1 node, vs redis": 0.84,
-        # The manual has this row under `tails`.
-        "enqueues/s, 64 at a time, 3 nodes, vs previous": 1.05,
-    },
 }
 
 

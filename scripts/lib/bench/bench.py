@@ -5,7 +5,6 @@ import sys
 import aims
 import bench_channels
 import bench_cluster
-import bench_commands
 import bench_connections
 import bench_costs
 import bench_count
@@ -23,30 +22,26 @@ import bench_pauses
 import bench_push
 import bench_python
 import bench_rented
-import bench_resp
 import bench_sequences
 import bench_services
 import bench_snapshot
 import bench_tails
 import bench_tls
-import bench_types
 import bench_typescript
 import bench_upstash
-import bench_writes
 import report
 from servers import raise_descriptor_limit
 
-BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
-           "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
-           "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
-           "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
-           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
-           "commands": bench_commands, "tails": bench_tails, "python": bench_python, "costs": bench_costs,
-           "flow": bench_flow, "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox,
+BENCHES = {"http": bench_http, "upstash": bench_upstash, "memory": bench_memory, "connections": bench_connections,
+           "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs, "snapshot": bench_snapshot,
+           "page": bench_page, "services": bench_services, "pauses": bench_pauses, "forwarding": bench_forwarding,
+           "count": bench_count, "push": bench_push, "groups": bench_groups, "channels": bench_channels,
+           "hits": bench_hits, "tails": bench_tails, "python": bench_python, "costs": bench_costs, "flow": bench_flow,
+           "typescript": bench_typescript, "operations": bench_operations, "outbox": bench_outbox,
            "sequences": bench_sequences, "rented": bench_rented}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
-               "tails", "costs", "typescript", "operations", "outbox", "sequences", "rented"}
+COMPARISONS = {"cluster", "groups", "jobs", "http", "memory", "pauses", "hits", "python", "tails", "costs",
+               "typescript", "operations", "outbox", "sequences", "rented"}
 
 
 def page(name: str) -> str:
@@ -76,7 +71,7 @@ def main() -> int:
     command = " ".join(["scripts/bench", *words])
     text = report.section(command, result, *([report.verdicts(targets)] if targets else []))
     print(text)
-    if arguments.write and arguments.name in (*COMPARISONS, "count", "writes"):
+    if arguments.write and arguments.name in (*COMPARISONS, "count"):
         # Their targets only repeat or divide their tables.
         bench = BENCHES[arguments.name]
         sections = bench.sections(result) if hasattr(bench, "sections") else {arguments.name: result}

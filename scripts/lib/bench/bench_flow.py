@@ -17,10 +17,10 @@ from typing import Any
 
 import report
 from bench_cluster import BenchmarkError
-from bench_types import Part
-from bench_writes import queue
 from cluster import ClusterMember
 from http_client import Connection
+from job_runs import queue
+from measuring import Part
 from report import Target, median
 from servers import TRIBE
 from waiting import wait_until

@@ -10,11 +10,12 @@ import time
 from collections.abc import Callable, Sequence
 
 import bench_http
-import bench_resp
 import report
 import wrk
 from bench_cluster import TribeCluster, fill
 from bench_http import CLIENT_CORE, KEYS_COUNT, VALUE, Contestant
+from cost_loads import DEPTH, redis_benchmark
+from cost_rows import GET, SET
 from http_client import Connection
 from report import Target, median
 from resp_client import CACHE, RESPConnection
@@ -104,6 +105,13 @@ def run_script(node: FirstNode) -> bool:
         return bool(client.call("EVAL", script, len(keys), *keys) == 1)
 
 
+def run_pipelines(node: FirstNode, command: str) -> tuple[float, float, float]:
+    """The rate, the microseconds of CPU for one command, and p99."""
+    before = node.cpu_seconds()
+    run = redis_benchmark(node.resp_port, CACHE, PIPELINED_REQUESTS, command)
+    return run.requests / run.seconds, (node.cpu_seconds() - before) / run.requests * 1e6, run.p99
+
+
 def measure_node(node: FirstNode, arguments: argparse.Namespace) -> dict[str, list[str]]:
     bench_http.store_keys(node)
     contestants = [
@@ -111,8 +119,7 @@ def measure_node(node: FirstNode, arguments: argparse.Namespace) -> dict[str, li
         Contestant("HTTP PUT", node, "/", wrk.many_keys_script("/v1/cache/bench:", KEYS_COUNT, "PUT", VALUE))]
     loads = {name: [(load.rate, load.cpu_microseconds, load.p99_ms) for load in runs]
              for name, runs in bench_http.run_rounds(contestants, arguments, CLIENT_CORE, threads=1).items()}
-    for command in ("GET", "SET"):
-        runs = [bench_resp.run(node, command, bench_resp.DEPTH, PIPELINED_REQUESTS, ()) for _ in range(arguments.runs)]
-        loads[f"{command}, depth {bench_resp.DEPTH}"] = [(run.rate, run.cpu_microseconds, run.p99_ms) for run in runs]
+    for command in (GET, SET):
+        loads[f"{command.split()[0]}, depth {DEPTH}"] = [run_pipelines(node, command) for _ in range(arguments.runs)]
     return {name: [format(median(column), form) for column, form in zip(zip(*runs), (",.0f", ".2f", ".2f"))]
             for name, runs in loads.items()}

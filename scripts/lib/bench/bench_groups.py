@@ -15,10 +15,9 @@ from pathlib import Path
 
 import report
 from bench_memory import settled_memory
-from bench_resp import BenchmarkError
-from bench_types import DURABLE, GROUP, VALUE, Part, call, measure_parts
 from cluster import Cluster, ClusterMember, tribe
 from job_groups import wait_until_settled
+from measuring import DURABLE, GROUP, VALUE, BenchmarkError, Part, call, measure_parts
 from replicated_queue import running
 from report import Target, median
 from resp_client import Error, RESPConnection, encode

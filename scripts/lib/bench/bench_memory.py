@@ -1,21 +1,30 @@
-"""Memory of a million entries of 16 + 64 bytes: tribe beside memcached and Redis, filled through their protocols."""
+"""Memory of a million entries of 16 + 64 bytes beside memcached and Redis, and of structures with as many elements."""
 import argparse
 import random
 import sys
 import time
 from deployed import Deployed
-from typing import Callable
+from typing import Callable, Sequence
 
 import loader
 import report
 from http_client import Connection
+from measuring import VALUE, Contestant, Part, call
 from report import Target
+from resp_client import Word
 from servers import Memcached, Redis, Server
 from waiting import wait_until
 
 GROWTH_MAX = 150_000_000
 SAMPLE_COUNT = 1_000
 SETTLE_SECONDS = 10
+# The command that fills a structure, and the words of one element.
+ELEMENTS: dict[str, tuple[str, Callable[[int], Sequence[Word]]]] = {
+    "hash": ("HSET", lambda index: (f"{index:012}", VALUE)),
+    "set": ("SADD", lambda index: (f"{index:020}",)),
+    "sorted set": ("ZADD", lambda index: (index * 7_919 % 1_000_003, f"{index:020}")),
+    "list": ("RPUSH", lambda index: (f"{index:020}",))}
+FILL_BATCH = 1_000
 
 
 def add_arguments(parser: argparse.ArgumentParser):
@@ -40,7 +49,28 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
     result = report.table(["", "RSS growth, MB", "bytes per entry beyond key and value", "seconds to fill"], rows)
     limit = GROWTH_MAX * arguments.entries / 1_000_000
     target = Target(f"RSS growth with {arguments.entries:,} entries", growths["tribe"] / 1e6, limit / 1e6, True, " MB")
-    return result, [target]
+    structures, targets = measure_structures(arguments.entries)
+    return f"{result}\n\n{structures}", [target, *targets]
+
+
+def measure_structures(count: int) -> Part:
+    sizes = {kind: (element_bytes(Deployed("0", memory="1GiB"), kind, count), element_bytes(Redis("0"), kind, count))
+             for kind in ELEMENTS}
+    table = report.table([f"resident bytes per element, of {count:,}", "tribe", "redis"],
+                         [[kind, f"{ours:.0f}", f"{theirs:.0f}"] for kind, (ours, theirs) in sizes.items()])
+    return table, [Target(f"memory of a {kind}, tribe / redis", ours / theirs, 0.6, True)
+                   for kind, (ours, theirs) in sizes.items() if kind != "list"]
+
+
+def element_bytes(server: Contestant, kind: str, count: int) -> float:
+    command, element = ELEMENTS[kind]
+    with server:
+        call(server, command, "first", *element(0))
+        before = settled_memory(server)
+        for start in range(0, count, FILL_BATCH):
+            indexes = range(start, min(start + FILL_BATCH, count))
+            call(server, command, "large", *(word for index in indexes for word in element(index)))
+        return max(1, settled_memory(server) - before) / count
 
 
 def fill(server: Server, count: int, write: Callable[[int], bytes]) -> tuple[int, float]:

@@ -13,9 +13,9 @@ from typing import Any
 
 import report
 from bench_groups import durable
-from bench_types import GROUP, Part
 from cluster import ClusterMember
 from http_client import Connection, render_request
+from measuring import GROUP, Part
 from report import Target, median
 from resp_client import RESPConnection
 from servers import TRIBE, Redis

@@ -14,10 +14,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import report
-from bench_resp import BenchmarkError
-from bench_types import GROUP, VALUE, Part
 from cluster import HOST
 from job_groups import groups, partition_of
+from measuring import GROUP, VALUE, BenchmarkError, Part
 from pause_probes import (
     WAIT_SECONDS_MAX,
     CacheProbe,

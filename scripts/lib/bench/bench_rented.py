@@ -16,8 +16,8 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import report
-from bench_types import Part
 from cluster import Cluster
+from measuring import Part
 from outbox_processes import Shop
 from postgres_server import PostgresServer
 from rented_clients import Entrance, fill

@@ -14,9 +14,8 @@ import rabbitmq_cluster
 import report
 from bench_http import SERVER_CORE
 from bench_jobs import make_redis, recorded_enqueue
-from bench_types import Part
-from bench_writes import queue
-from job_runs import CLIENTS, Load, payload, run
+from job_runs import CLIENTS, Load, payload, queue, run
+from measuring import Part
 from report import Target, median
 from servers import TRIBE
 

@@ -12,9 +12,9 @@ import tempfile
 from pathlib import Path
 
 import report
-from bench_types import Part
 from cluster_node import ClusterNode
 from http_client import Connection
+from measuring import Part
 from report import Target, median
 from servers import REPOSITORY
 from waiting import wait_until

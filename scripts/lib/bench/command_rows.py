@@ -1,11 +1,17 @@
-"""The commands of `scripts/bench commands`, and their data. Keys named `big:…` have 50,000 elements, or a MiB."""
-from collections.abc import Iterator
+"""The rows of `scripts/bench costs` that look for slow commands: one short pipeline of each everyday command.
+
+Keys named `big:…` have 50,000 elements, or a MiB.
+"""
+import time
 from dataclasses import dataclass
 
-from counted_cluster import DOCUMENT
+from cost_loads import Row, Run, Setup, Visit, pipeline
+from measuring import DURABLE
+from resp_client import CACHE
 
-Call = list[str]
-
+CPU_RATIO_MAX = 10
+# Background work after the large values were written must not count for the first rows.
+REST_SECONDS = 3
 ELEMENTS = 50_000
 ELEMENTS_AT_ONCE = 1_000
 STRING_BITS = 8 << 20
@@ -21,7 +27,7 @@ SCRIPTS = {
 
 
 @dataclass(frozen=True)
-class Row:
+class Command:
     # `#` stands for a running number, and the name of a script for its text.
     text: str
     # Commands in one pipeline.
@@ -30,139 +36,133 @@ class Row:
     creates: str = ""
     # Exempt from the target: it asks every loop.
     is_known_slow: bool = False
-    # For a command that the compared Redis lacks: the row of Tribe's own that it is held against.
-    baseline: "Row | None" = None
 
-    @property
-    def label(self) -> str:
-        return f"`{self.text}`"
-
-    def begins_with(self, start: str) -> bool:
-        words = start.lower().split()
-        return self.text.lower().split()[:len(words)] == words
-
-    def calls(self, run: int) -> list[Call]:
-        return [[SCRIPTS.get(word, word) for word in self.text.replace("#", str(number)).split()]
-                for number in range(run * self.count, (run + 1) * self.count)]
+    def send(self, visit: Visit) -> Run:
+        numbers = range(visit.round * self.count, (visit.round + 1) * self.count)
+        return pipeline(visit, [[SCRIPTS.get(word, word) for word in self.text.replace("#", str(number)).split()]
+                                for number in numbers])
 
 
-SET = Row("SET string:# v EX 900", creates="string:")
-GET = Row("GET string:#")
-CREATE_DOCUMENT = ["JSON.SET", "document", "$", DOCUMENT]
+COMMANDS = [
+    Command("SET string:# v EX 900", creates="string:"),
+    Command("GET string:#"),
+    Command("MGET string:# string:1# string:2#"),
+    Command("MSET pair:a# 1 pair:b# 2", creates="pair:"),
+    Command("INCR counter:#"),
+    Command("EXPIRE string:# 900"),
+    Command("TTL string:#"),
+    Command("EXISTS string:#"),
+    Command("TYPE string:#"),
+    Command("GETEX string:# EX 900"),
+    Command("SET string:# v NX PX 900"),
+    Command("RENAME pair:a# renamed:#", creates="renamed:"),
+    Command("DEL renamed:#"),
+    Command("UNLINK pair:b#"),
 
-ROWS = [
-    SET,
-    GET,
-    Row("JSON.SET document $.seats #", baseline=SET),
-    Row("JSON.GET document $.seats", baseline=GET),
-    Row("MGET string:# string:1# string:2#"),
-    Row("MSET pair:a# 1 pair:b# 2", creates="pair:"),
-    Row("INCR counter:#"),
-    Row("EXPIRE string:# 900"),
-    Row("TTL string:#"),
-    Row("EXISTS string:#"),
-    Row("TYPE string:#"),
-    Row("GETEX string:# EX 900"),
-    Row("SET string:# v NX PX 900"),
-    Row("RENAME pair:a# renamed:#", creates="renamed:"),
-    Row("DEL renamed:#"),
-    Row("UNLINK pair:b#"),
+    Command("HSET hash:# name Ada cart 3", creates="hash:"),
+    Command("HGETALL hash:#"),
+    Command("HMGET hash:# name cart"),
+    Command("HINCRBY hash:# cart 1"),
+    Command("HKEYS hash:#"),
+    Command("HDEL hash:# cart"),
+    Command("HGET big:hash m#"),
+    Command("HSET big:hash m# w"),
+    Command("HLEN big:hash"),
+    Command("HSCAN big:hash 0 COUNT 10"),
+    Command("HRANDFIELD big:hash"),
 
-    Row("HSET hash:# name Ada cart 3", creates="hash:"),
-    Row("HGETALL hash:#"),
-    Row("HMGET hash:# name cart"),
-    Row("HINCRBY hash:# cart 1"),
-    Row("HKEYS hash:#"),
-    Row("HDEL hash:# cart"),
-    Row("HGET big:hash m#"),
-    Row("HSET big:hash m# w"),
-    Row("HLEN big:hash"),
-    Row("HSCAN big:hash 0 COUNT 10"),
-    Row("HRANDFIELD big:hash"),
+    Command("RPUSH list:# a b c", creates="list:"),
+    Command("LRANGE list:# 0 -1"),
+    Command("LTRIM list:# 0 1"),
+    Command("LREM list:# 1 a"),
+    Command("LPOP list:#"),
+    Command("LMOVE big:list big:list LEFT RIGHT"),
+    Command("LRANGE big:list 0 9"),
+    Command("LINDEX big:list -1"),
+    Command("LTRIM big:list 0 -2"),
+    Command("LLEN big:list"),
+    Command("LREM big:list 1 absent", count=5),
+    Command("LPOS big:list absent", count=5),
 
-    Row("RPUSH list:# a b c", creates="list:"),
-    Row("LRANGE list:# 0 -1"),
-    Row("LTRIM list:# 0 1"),
-    Row("LREM list:# 1 a"),
-    Row("LPOP list:#"),
-    Row("LMOVE big:list big:list LEFT RIGHT"),
-    Row("LRANGE big:list 0 9"),
-    Row("LINDEX big:list -1"),
-    Row("LTRIM big:list 0 -2"),
-    Row("LLEN big:list"),
-    Row("LREM big:list 1 absent", count=5),
-    Row("LPOS big:list absent", count=5),
+    Command("SADD set:# a b c", creates="set:"),
+    Command("SMEMBERS set:#"),
+    Command("SISMEMBER big:set m#"),
+    Command("SRANDMEMBER big:set"),
+    Command("SPOP big:set"),
+    Command("SINTER set:# big:set"),
+    Command("SDIFF set:# big:set"),
+    Command("SSCAN big:set 0 COUNT 10"),
+    Command("SUNIONSTORE big:union big:set set:1", count=2, creates="big:union"),
+    Command("SINTERCARD 2 big:set big:union", count=2),
+    Command("SMEMBERS big:set", count=2),
 
-    Row("SADD set:# a b c", creates="set:"),
-    Row("SMEMBERS set:#"),
-    Row("SISMEMBER big:set m#"),
-    Row("SRANDMEMBER big:set"),
-    Row("SPOP big:set"),
-    Row("SINTER set:# big:set"),
-    Row("SDIFF set:# big:set"),
-    Row("SSCAN big:set 0 COUNT 10"),
-    Row("SUNIONSTORE big:union big:set set:1", count=2, creates="big:union"),
-    Row("SINTERCARD 2 big:set big:union", count=2),
-    Row("SMEMBERS big:set", count=2),
+    Command("ZADD sorted:# 1 a 2 b", creates="sorted:"),
+    Command("ZRANGE sorted:# 0 -1 WITHSCORES"),
+    Command("ZREMRANGEBYSCORE sorted:# 0 1"),
+    Command("ZINCRBY big:sorted 1 m#"),
+    Command("ZRANK big:sorted m#"),
+    Command("ZCOUNT big:sorted 0 +inf"),
+    Command("ZRANGEBYSCORE big:sorted # +inf LIMIT 0 1"),
+    Command("ZREVRANGE big:sorted 0 9"),
+    Command("ZPOPMIN big:sorted"),
+    Command("ZINTERSTORE common:# 2 sorted:# big:sorted"),
+    Command("ZUNIONSTORE big:ranking 2 big:sorted sorted:1", count=2),
 
-    Row("ZADD sorted:# 1 a 2 b", creates="sorted:"),
-    Row("ZRANGE sorted:# 0 -1 WITHSCORES"),
-    Row("ZREMRANGEBYSCORE sorted:# 0 1"),
-    Row("ZINCRBY big:sorted 1 m#"),
-    Row("ZRANK big:sorted m#"),
-    Row("ZCOUNT big:sorted 0 +inf"),
-    Row("ZRANGEBYSCORE big:sorted # +inf LIMIT 0 1"),
-    Row("ZREVRANGE big:sorted 0 9"),
-    Row("ZPOPMIN big:sorted"),
-    Row("ZINTERSTORE common:# 2 sorted:# big:sorted"),
-    Row("ZUNIONSTORE big:ranking 2 big:sorted sorted:1", count=2),
+    Command("XADD big:stream MAXLEN ~ 50000 * a #"),
+    Command("XLEN big:stream"),
+    Command("XREVRANGE big:stream + - COUNT 10"),
+    Command("XREADGROUP GROUP readers ada COUNT 1 STREAMS big:stream >", creates="readers"),
+    Command("XPENDING big:stream readers"),
+    Command("XACK big:stream readers #-1"),
+    Command("XAUTOCLAIM big:stream readers bob 9999999 0 COUNT 10"),
+    Command("XINFO GROUPS big:stream"),
 
-    Row("XADD big:stream MAXLEN ~ 50000 * a #"),
-    Row("XLEN big:stream"),
-    Row("XREVRANGE big:stream + - COUNT 10"),
-    Row("XREADGROUP GROUP readers ada COUNT 1 STREAMS big:stream >", creates="readers"),
-    Row("XPENDING big:stream readers"),
-    Row("XACK big:stream readers #-1"),
-    Row("XAUTOCLAIM big:stream readers bob 9999999 0 COUNT 10"),
-    Row("XINFO GROUPS big:stream"),
+    Command("PFADD hll:# a", creates="hll:"),
+    Command("PFADD big:hll new#"),
+    Command("PFCOUNT big:hll"),
+    Command("PFCOUNT big:hll hll:1", count=20),
+    Command("PFMERGE big:merged big:hll hll:1", count=20),
 
-    Row("PFADD hll:# a", creates="hll:"),
-    Row("PFADD big:hll new#"),
-    Row("PFCOUNT big:hll"),
-    Row("PFCOUNT big:hll hll:1", count=20),
-    Row("PFMERGE big:merged big:hll hll:1", count=20),
+    Command("SETBIT big:string # 1", count=5),
+    Command("GETBIT big:string #"),
+    Command("BITCOUNT big:string", count=5),
+    Command("APPEND big:string x", count=5),
+    Command("SETRANGE big:string # x", count=5),
+    Command("GETRANGE big:string # #"),
+    Command("STRLEN big:string"),
+    Command("EXPIRE big:string 9#", count=5),
+    Command("BITFIELD big:string INCRBY u8 # 1", count=5),
 
-    Row("SETBIT big:string # 1", count=5),
-    Row("GETBIT big:string #"),
-    Row("BITCOUNT big:string", count=5),
-    Row("APPEND big:string x", count=5),
-    Row("SETRANGE big:string # x", count=5),
-    Row("GETRANGE big:string # #"),
-    Row("STRLEN big:string"),
-    Row("EXPIRE big:string 9#", count=5),
-    Row("BITFIELD big:string INCRBY u8 # 1", count=5),
-
-    Row("GEOADD places 4.# 50.# p#", creates="places"),
-    Row("GEOSEARCH places FROMLONLAT 4.5 50.5 BYRADIUS 5 km ASC COUNT 10", count=20),
-    Row("SCAN 0 COUNT 100", count=20),
-    Row("KEYS absent*", count=3),
-    Row("DBSIZE", is_known_slow=True),
-    Row("PUBLISH channel m"),
-    Row("INFO", count=5, is_known_slow=True),
-    Row("EVAL clean-up 0 job#:", count=3),
+    Command("GEOADD places 4.# 50.# p#", creates="places"),
+    Command("GEOSEARCH places FROMLONLAT 4.5 50.5 BYRADIUS 5 km ASC COUNT 10", count=20),
+    Command("SCAN 0 COUNT 100", count=20),
+    Command("KEYS absent*", count=3),
+    Command("DBSIZE", is_known_slow=True),
+    Command("PUBLISH channel m"),
+    Command("INFO", count=5, is_known_slow=True),
+    Command("EVAL clean-up 0 job#:", count=3),
 ]
 
 
-def large_values() -> Iterator[list[Call]]:
-    """The pipelines that create the large keys."""
+def fill_large_keys(visit: Visit) -> None:
     for first in range(0, ELEMENTS, ELEMENTS_AT_ONCE):
         scores = {f"m{number}": str(number) for number in range(first, first + ELEMENTS_AT_ONCE)}
-        yield [
+        pipeline(visit, [
             ["HSET", "big:hash", *(word for member in scores for word in (member, "v"))],
             ["RPUSH", "big:list", *scores],
             ["SADD", "big:set", *scores],
             ["PFADD", "big:hll", *scores],
             ["ZADD", "big:sorted", *(word for member, score in scores.items() for word in (score, member))],
-        ]
-        yield [["XADD", "big:stream", f"{score}-1", "a", score] for score in scores.values()]
-    yield [["XGROUP", "CREATE", "big:stream", "readers", "0"], ["SETBIT", "big:string", str(STRING_BITS), "1"]]
+        ])
+        pipeline(visit, [["XADD", "big:stream", f"{score}-1", "a", score] for score in scores.values()])
+    pipeline(visit, [
+        ["XGROUP", "CREATE", "big:stream", "readers", "0"], ["SETBIT", "big:string", str(STRING_BITS), "1"]])
+    time.sleep(REST_SECONDS)
+
+
+SETUPS = [
+    Setup("everyday commands in the cache", CACHE, fill_large_keys),
+    Setup("everyday durable commands", DURABLE, fill_large_keys),
+]
+ROWS = [Row(f"`{command.text}`", setup, command.send, None if command.is_known_slow else CPU_RATIO_MAX,
+            prepares=command.creates) for setup in SETUPS for command in COMMANDS]

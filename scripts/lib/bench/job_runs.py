@@ -3,13 +3,17 @@ import json
 import random
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import report
 from bench_cluster import BenchmarkError
-from bench_http import CLIENT_CORE
+from bench_http import CLIENT_CORE, SERVER_CORE
+from cluster import Cluster, ClusterMember
+from job_groups import wait_until_at_rest
+from replicated_queue import running
 from report import median
 from servers import Server, pinned
 
@@ -28,6 +32,17 @@ class Load:
     p999_ms: float
     # All that were acknowledged, those of the warm-up too.
     jobs: int
+
+
+@contextmanager
+def queue(program: Path, count: int) -> Iterator[list[ClusterMember]]:
+    """So many nodes on the server's core, ready for jobs."""
+    nodes = Cluster(count).nodes
+    for node in nodes:
+        node.program, node.cores = program, SERVER_CORE
+    with running(nodes):
+        wait_until_at_rest(nodes)
+        yield nodes
 
 
 def payload(size: int = PAYLOAD_BYTES) -> bytes:

@@ -10,9 +10,8 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 
-from bench_resp import BenchmarkError
-from bench_types import GROUP, VALUE
 from http_client import BrokenAnswer, Connection
+from measuring import GROUP, VALUE, BenchmarkError
 from production_cluster import ProductionMember
 from resp_client import BrokenReply, Error, RESPConnection
 

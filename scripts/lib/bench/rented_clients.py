@@ -20,11 +20,11 @@ from multiprocessing.synchronize import Event
 from typing import Any
 
 from bench_channels import granted_path
-from bench_resp import BenchmarkError
 from cluster import ClusterMember
 from cost_rows import HERE, PYTHON
 from event_stream import EventStream
 from http_client import BrokenAnswer, Connection, Response, render_request
+from measuring import BenchmarkError
 from outbox_processes import Shop
 from paced import JOB_PAUSE, WARM_UP_COUNT, time_calls
 from replicated_queue import running

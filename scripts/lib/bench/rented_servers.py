@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import cast
 
 from bench_groups import SYNCING, primary, replicate, settle
-from bench_types import DURABLE
 from cluster import HOST, Cluster
 from job_groups import groups
+from measuring import DURABLE
 from replicated_queue import running
 from report import median
 from servers import Redis, Server, free_port

@@ -17,7 +17,7 @@ from typing import Self
 from cluster import Cluster, ClusterMember
 from deployed import FETCH_HEADERS
 from http_client import Connection, render_request
-from resp_client import OK, Error, RESPConnection, cache_database, encode
+from resp_client import CACHE, OK, Error, RESPConnection, encode
 from waiting import wait_until
 
 PROBE = Path(__file__).parent / "counting/probe.c"
@@ -124,7 +124,6 @@ class CountedCluster:
                 node.start()
             wait_until(self._is_settled, "all partitions have their copies", self.patience, interval=0.5)
             wait_until(self._serves_durable_keys, "the durable database is served", self.patience, interval=0.5)
-            self.cache = cache_database(self.cluster.nodes[0].resp_port)
             self._fill()
             # The first job creates its partition's file, which takes an election.
             self.run("enqueue", clients=1, rounds=1)
@@ -163,7 +162,7 @@ class CountedCluster:
                 strings = [["SET", key, VALUE] for key in keys]
                 members = [["HSET", "hash", *(word for key in keys for word in (key, VALUE[:20]))],
                            ["ZADD", "ranking", *(word for key in keys for word in (0, key))]]
-                connection.pipeline([["SELECT", self.cache], *strings, *members, ["SELECT", DURABLE], *strings])
+                connection.pipeline([["SELECT", CACHE], *strings, *members, ["SELECT", DURABLE], *strings])
 
                 # /v1/cache has its own keys.
                 client.send(b"".join(render_request("PUT", f"/v1/cache/{key}", "localhost", {}, VALUE) for key in keys))
@@ -184,7 +183,7 @@ class CountedCluster:
         database all go to its primary, or all to one follower.
         """
         workload = WORKLOADS[name]
-        database = DURABLE if workload.is_durable else self.cache
+        database = DURABLE if workload.is_durable else CACHE
         nodes = [self.durable_node(through_follower)] if workload.is_durable else self.cluster.nodes
         if workload.setup:
             self._set_up(workload, nodes[0], database)

@@ -206,10 +206,3 @@ class RESPConnection(RawConnection):
         if not data:
             raise BrokenReply(f"closed after {bytes(self.buffer[-200:])!r}")
         self.buffer += data
-
-
-def cache_database(port: int, host: str = "127.0.0.1") -> int:
-    """For a server that may be an earlier release: before 0.12.0 there is no database 16, and 1 is the cache."""
-    with RESPConnection(port, host) as connection:
-        _, count = connection.call("CONFIG", "GET", "databases")
-    return CACHE if int(count) > CACHE else 1
