@@ -1,223 +1,157 @@
-"""What unique, debounce and replace keys promise: against a retry by hand, another type, and a second run at once."""
-from datetime import UTC, datetime, timedelta
-from typing import Any
+"""Seeing and steering one limit key, over HTTP and on the command line. The Key…Tests have the rules of the tables."""
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import datetime
+from urllib.parse import quote
 
 import pytest
 from expectations import expect_problem, post_json
-from http_client import Connection, Response
-from job_client import (
-    enqueue,
-    lease,
-    look,
-    new_queue,
-    pause_after_failure,
-    settle,
-    state,
-)
+from http_client import BrokenAnswer, Connection
+from job_client import enqueue, lease, look, pages, settle
+from job_clusters import running, wait_until_all_is_well
 from job_commands import tribe
-from job_fixtures import cluster_client, fresh_queue, three_nodes  # noqa: F401
+from job_fixtures import fresh_queue, single_node  # noqa: F401
+from job_groups import groups
 from receiver import send
 from waiting import wait_until
 
-Members = dict[str, Any]
-
-REPLACE: Members = {"replace": "tour:7"}
-DEBOUNCE: Members = {"debounce": {"key": "tour:7", "for": "1ms"}}
-UNIQUE: Members = {"unique": {"key": "tour:7"}}
-KEYS = {"replace": REPLACE, "debounce": DEBOUNCE, "unique": UNIQUE}
+ODD = "llm:</script>/é?%"
 
 
-def start(client: Connection, queue: str, kind: str = "work", **members: object) -> Members:
-    enqueue(client, queue, kind, **members)
-    return lease(client, queue, types=[kind], wait="10s")[0]
+def route(queue, key) -> str:
+    return f"/v1/queues/{queue}/limits/{quote(key, safe='')}"
 
 
-def bury(client: Connection, queue: str, kind: str = "work", **members: object) -> str:
-    job = start(client, queue, kind, **members)
-    assert settle(client, job, "fail", retry=False).json()["state"] == "dead"
-    return job["id"]
+def fill(client, queue, key, count, **limit) -> list[str]:
+    return [enqueue(client, queue, limit={"key": key, **(limit or {"concurrency": 2})}) for _ in range(count)]
 
 
-def retry(client: Connection, job: str, query: str = "") -> Response:
-    return client.request("POST", f"/v1/jobs/{job}/retry{query}")
+def test_a_key_shows_its_numbers_who_set_them_and_what_holds_it(node, client, queue):
+    fill(client, queue, ODD, 5, concurrency=2, rate={"count": 50, "per": "1h"}, cost=10)
+    assert len(lease(client, queue, max=9)) == 2
+    shown = node.get(route(queue, ODD))
+    assert [shown[name] for name in ("key", "running", "held", "spent", "heldBy")] == [ODD, 2, 3, 20, "concurrency"]
+
+    shown = send(node, "PUT", route(queue, ODD), {"concurrency": 9, "rate": {"count": 25, "per": "1h"}}).json()
+    assert (shown["concurrency"], shown["fromJobs"]["concurrency"], shown["heldBy"]) == (9, 2, "rate")
+    assert shown["heldUntil"] > shown["lastStartAt"]
+    assert send(node, "PUT", route(queue, ODD), {"rate": None}).json()["ready"] == 3
+    assert [item["key"] for item in node.get(f"/v1/queues/{queue}/limits?search=SCRIPT")["items"]] == [ODD]
+
+    assert send(node, "DELETE", route(queue, ODD)).status == 204
+    assert node.get(route(queue, ODD))["held"] == 3
+    changes = [item["value"] for item in node.get("/v1/audit")["items"] if item["key"] == f"queues/{queue}"]
+    assert [change["key"] for change in changes] == [ODD] * 3
 
 
-def duplicate(client: Connection, queue: str, **members: object) -> Members:
-    answer = post_json(client, "/v1/jobs", {"type": "work", "queue": queue, **members}).json()
-    assert answer.get("duplicate"), answer
-    return look(client, answer["id"])
+@pytest.mark.parametrize("key, body, status, code", [
+    ("tribe:serial:1", {"paused": True}, 400, "invalid_key"), ("a\n", {"paused": True}, 400, "invalid_key"),
+    ("k", {}, 422, "invalid_body"), ("k", {"concurrency": 0}, 422, "invalid_body"),
+    ("k", {"pause": True}, 422, "invalid_body"), ("k", {"paused": False}, 404, "not_found")], ids=str)
+def test_a_bad_override_is_refused_and_creates_no_queue(node, client, queue, key, body, status, code):
+    expect_problem(send(node, "PUT", route(queue, key), body), status, code)
+    assert client.request("GET", f"/v1/queues/{queue}").status == 404
 
 
-@pytest.mark.parametrize("key", KEYS)
-def test_only_a_forced_retry_runs_a_job_that_a_newer_one_has_taken_over(cluster, client, queue, key):
-    old = bury(client, queue, **KEYS[key])
-    newer = start(client, queue, **KEYS[key])
-    expect_problem(retry(client, old), 409, "job_spared")
-    said = tribe(cluster["n2"], "jobs", "retry", old)
-    assert said.returncode == 0 and "newer job" in said.stderr and state(client, old) == "dead"
+def test_only_a_cost_above_the_jobs_own_rate_is_refused(node, client, queue):
+    limit = {"key": "k", "rate": {"count": 100, "per": "1m"}}
+    refused = post_json(client, "/v1/jobs", {"type": "t", "queue": queue, "limit": limit | {"cost": 101}})
+    assert expect_problem(refused, 422)["errors"][0]["pointer"] == "/limit/cost"
+    send(node, "PUT", route(queue, "k"), {"rate": {"count": 10, "per": "1m"}})
+    assert look(client, enqueue(client, queue, limit=limit | {"cost": 100}))["limit"]["cost"] == 100
 
-    assert retry(client, old, "?force=true").status == settle(client, newer).status == 200
-    assert [job["id"] for job in lease(client, queue, wait="10s")] == [old]
-
-
-@pytest.mark.parametrize("key, status", [("replace", 409), ("debounce", 409), ("unique", 200)])
-def test_a_successor_that_has_finished_frees_only_a_unique_key(client, queue, key, status):
-    old = bury(client, queue, **KEYS[key])
-    settle(client, start(client, queue, **KEYS[key]))
-    assert retry(client, old).status == status
-
-
-@pytest.mark.parametrize("key", KEYS)
-def test_a_dead_or_cancelled_job_without_a_successor_runs_again(client, queue, key):
-    job = bury(client, queue, **KEYS[key])
-    assert retry(client, job).status == client.request("POST", f"/v1/jobs/{job}/cancel").status == 200
-    assert retry(client, job).status == 200
-    assert [again["id"] for again in lease(client, queue, wait="5s")] == [job]
-
-
-@pytest.mark.parametrize("has_steps", [False, True])
-def test_a_failed_job_gives_way_to_its_successor_unless_it_has_saved_steps(client, queue, has_steps):
-    old = start(client, queue, **REPLACE)
-    if has_steps:
-        settle(client, old, "step", name="charge")
-    settle(client, old, "fail", retryIn="1h")
-    enqueue(client, queue, delay="1h", **REPLACE)
-    assert retry(client, old["id"]).status == (200 if has_steps else 409)
-
-
-def test_a_ready_job_that_is_outdated_is_spared_and_then_cancelled_as_replaced(cluster, client, queue):
-    old = start(client, queue, **REPLACE)
-    newer = enqueue(client, queue, delay="1h", **REPLACE)
-    settle(client, old, "release")
-    expect_problem(retry(client, old["id"]), 409, "job_spared")
-    assert lease(client, queue) == []
-
-    by_hand = client.request("POST", f"/v1/jobs/{newer}/cancel").json()
-    listed = {job["id"]: job for job in client.request("GET", f"/v1/jobs?queue={queue}").json()["items"]}
-    for job in look(client, old["id"]), listed[old["id"]]:
-        assert (job["state"], job["replaced"], "expired" in job) == ("cancelled", True, False)
-    for job in by_hand, look(client, newer), listed[newer]:
-        assert job["state"] == "cancelled" and not job.keys() & {"replaced", "expired"}
-    for words in ("show", old["id"]), ("list", "--queue", queue):
-        assert tribe(cluster["n3"], "jobs", *words).stdout.lower().count("replaced") == 1
-
-
-def test_a_redrive_cancels_the_jobs_that_were_taken_over(client, queue):
-    outdated = [bury(client, queue, key, **KEYS[key]) for key in KEYS]
-    for key, members in KEYS.items():
-        start(client, queue, key, **members)
-    sound = bury(client, queue, **REPLACE)
-
-    path = f"/v1/queues/{queue}/redrive"
-    assert post_json(client, path, {"dryRun": True}).json() == {"jobs": 4, "more": False, "dryRun": True}
-    assert post_json(client, path, {}).json() == {"jobs": 1, "superseded": 3, "more": False}
-    assert [look(client, job).get("replaced") for job in outdated] == [True] * 3
-    assert [job["id"] for job in lease(client, queue, max=10)] == [sound]
-
-
-@pytest.mark.parametrize("options, lines, runs", [([], 2, 1), (["--force"], 1, 2)])
-def test_the_command_redrives_an_outdated_job_only_by_force(cluster, client, queue, options, lines, runs):
-    for _ in range(2):
-        bury(client, queue, **REPLACE)
-    first, *more = tribe(cluster["n2"], "queues", "redrive", queue, *options).stdout.splitlines()
-    assert first.startswith(f"{runs} job") and [line[:5] for line in more] == ["1 job"] * (lines - 1)
-    for _ in range(runs):
-        assert settle(client, lease(client, queue, wait="10s")[0]).status == 200
-    assert lease(client, queue) == []
-
-
-@pytest.mark.parametrize("until", [{}, {"until": "started"}, {"until": "window", "window": "1h"}], ids=str)
-def test_a_unique_key_applies_to_one_type(client, queue, until):
-    unique = {"key": "booking:7"} | until
-    jobs = {kind: enqueue(client, queue, kind, unique=unique) for kind in ("booking", "invoice")}
-    assert {kind: duplicate(client, queue, type=kind, unique=unique)["id"] for kind in jobs} == jobs
-
-
-def test_a_duplicate_only_puts_off_the_deadline_of_a_unique_job(client, queue):
-    first = look(client, enqueue(client, queue, payload=1, expiresIn="1m", **UNIQUE))
-    moved = duplicate(client, queue, payload=2, expiresIn="1h", **UNIQUE)
-    assert datetime.fromisoformat(moved["startBy"]) - datetime.fromisoformat(first["startBy"]) >= timedelta(minutes=59)
-    assert moved["payload"] == 1 and duplicate(client, queue, expiresIn="1m", **UNIQUE) == moved
-    for members in {}, {"expiresIn": "1m"}:
-        assert "startBy" not in duplicate(client, queue, **members, **UNIQUE)
-
-
-@pytest.mark.parametrize("key", ["replace", "debounce"])
-def test_a_duplicate_replaces_every_option(client, queue, key):
-    options = {
-        "payload": 1, "tags": ["a"], "priority": 8, "maxAttempts": 2, "onComplete": {"type": "tell"},
-        "onDead": {"type": "mourn"}, "limit": {"key": "shop", "concurrency": 2}}
-
-    def shown(job: Members) -> Members:
-        return {name: job.get(name) for name in (*options, "oneAtATime")} | {"expires": "startBy" in job}
-
-    plain, full = (look(client, enqueue(client, new_queue(), **members, **KEYS[key]))
-                   for members in ({}, options | {"expiresIn": "1h"}))
-    enqueue(client, queue, **KEYS[key])
-    assert shown(duplicate(client, queue, expiresIn="1h", **options, **KEYS[key])) == shown(full)
-    assert shown(duplicate(client, queue, **KEYS[key])) == shown(plain)
-    assert client.request("GET", f"/v1/jobs?queue={queue}&tag=a").json()["items"] == []
-    settle(client, lease(client, queue, wait="10s")[0])
-    assert lease(client, queue) == []
-
-
-def test_a_duplicate_replaces_the_options_that_only_a_run_shows(client, queue):
-    enqueue(client, queue, timeout="10s", **REPLACE)
-    duplicate(client, queue, timeout="90s", backoff={"base": "1h", "max": "1h", "jitter": 0}, **REPLACE)
     (job,) = lease(client, queue)
-    settle(client, job, "fail")
-    assert (job["timeout"], pause_after_failure(client, job["id"])) == ("90s", timedelta(hours=1))
+    assert job["accepts"] == ["refund"] and settle(client, job, "release", refund=True).status == 200
+    assert [again["id"] for again in lease(client, queue)] == [job["id"]]
 
 
-@pytest.mark.parametrize("key", ["replace", "debounce"])
-def test_the_jobs_of_a_type_and_key_run_one_at_a_time(client, queue, key):
-    first = start(client, queue, **KEYS[key])
-    second = enqueue(client, queue, payload=1, **KEYS[key])
-    wait_until(lambda: not lease(client, queue) and state(client, second) == "held", "the second job is held")
-    held = duplicate(client, queue, payload=2, **KEYS[key])
-    assert (held["id"], held["oneAtATime"], "limit" in held, "limitKey" in first) == (second, True, False, False)
-    assert client.request("GET", f"/v1/queues/{queue}").json()["oldestAge"] is not None
-    start(client, queue, "another type", **KEYS[key])
+def test_overridden_keys_and_the_jobs_of_a_key_come_page_by_page(node, client, queue):
+    keys = [f"shop-{number}" for number in range(7)]
+    for key in keys:
+        send(node, "PUT", route(queue, key), {"concurrency": 1})
+    ids = fill(client, queue, "shop-1", 5)
+    fill(client, queue, "other", 1)
+    settle(client, lease(client, queue)[0])
 
-    settle(client, first)
-    assert [(job["id"], job["payload"]) for job in lease(client, queue, wait="10s")] == [(second, 2)]
-
-
-@pytest.mark.parametrize("members, overlap, at_once", [
-    ({}, False, 1), ({"overlap": True}, True, 3),
-    ({"job": {"type": "t", "limit": {"key": "k", "concurrency": 2}}}, True, 2)], ids=["plain", "overlap", "limit"])
-def test_the_jobs_of_a_schedule_run_one_at_a_time_unless_it_says_otherwise(cluster, client, members, overlap, at_once):
-    queue = new_queue()
-    for name in "ab":
-        path = f"/v1/queues/{queue}/schedules/{queue}-{name}"
-        made = send(cluster["n2"], "PUT", path, {"cron": "@yearly", "job": {"type": "t"}} | members).json()
-        assert made["overlap"] == overlap and ("limit" in made["job"]) == ("job" in members)
-        for _ in range(3):
-            assert client.request("POST", f"{path}/run").status < 300
-    # Two schedules share only a key that their caller gave.
-    assert len(lease(client, queue, max=10)) == at_once * (1 if "job" in members else 2)
+    assert [item["key"] for page in pages(client, f"/v1/queues/{queue}/limits?overridden&limit=3")
+            for item in page] == keys
+    assert [job["id"] for page in pages(client, f"/v1/jobs?queue={queue}&key=shop-1&limit=2")
+            for job in page] == ids[1:] + ids[:1]
+    expect_problem(client.request("GET", "/v1/jobs?key=shop-1"), 422)
 
 
-def test_the_command_sets_overlap_and_keeps_it(cluster, queue):
-    def set_schedule(*words: str) -> bool:
-        assert tribe(cluster["n1"], "schedules", "set", "s", "@yearly", "t", "--queue", queue, *words).returncode == 0
-        return cluster["n2"].get(f"/v1/queues/{queue}/schedules/s")["overlap"]
+def test_the_command_line_pauses_widens_and_resumes_a_key(node, client, queue):
+    def succeed(*words):
+        done = tribe(node, *words)
+        assert done.returncode == 0, done.stderr
+        return done
 
-    assert [set_schedule(*words) for words in ([], [], ["--overlap"], [])] == [False, False, True, True]
+    fill(client, queue, ODD, 4)
+    fill(client, queue, "other", 1)
+    succeed("queues", "pause", queue, "--key", ODD)
+    succeed("worker", "--queue", queue, "--until-empty", "--exec", "true")
+    succeed("queues", "limit", queue, "--key", ODD, "--concurrency", "3", "--rate", "600/1m")
+    row = succeed("queues", "keys", queue).stdout.splitlines()[1].split()
+    assert row[:4] + row[5:] == [ODD, "0", "0", "4", "3*", "600/1m*", "pause"]
+    assert "its jobs say 2" in succeed("queues", "keys", queue, ODD).stdout
+    assert len(succeed("jobs", "list", "--queue", queue, "--key", ODD, "--json").stdout.splitlines()) == 4
+
+    succeed("queues", "resume", queue, "--key", ODD)
+    assert len(lease(client, queue, max=9)) == 3
+    succeed("queues", "limit", queue, "--key", ODD, "--reset")
+    assert "override" not in json.loads(succeed("queues", "keys", queue, ODD, "--json").stdout)
+    assert "has no unfinished job" in succeed("queues", "pause", queue, "--key", "misspelled").stderr
+    assert tribe(node, "queues", "pause", "misspelled", "--key", ODD).returncode != 0
 
 
-def test_start_by_is_a_deadline_as_a_time(client, queue):
-    now = datetime.now(UTC).replace(microsecond=0)
-    hour = timedelta(hours=1)
-    deadline = {"startBy": (now + 2 * hour).isoformat()}
-    for start in ({}, {"delay": "1h"}, {"runAt": (now + hour).isoformat()}, {"runAt": (now - hour).isoformat()},
-                  {"debounce": {"key": "k", "for": "1h"}}):
-        shown = datetime.fromisoformat(look(client, enqueue(client, new_queue(), **start, **deadline))["startBy"])
-        assert abs(shown - now - 2 * hour) < timedelta(seconds=20), start
+def test_a_key_that_stands_still_raises_an_alert_that_names_it_until_it_is_paused():
+    with running(1) as cluster, Connection(cluster["n1"].port) as client:
+        node = cluster["n1"]
+        assert send(node, "PUT", "/api/admin/alerts/rules/jobs-late", {"threshold": 1, "endsAt": 0.5}).status < 300
+        fill(client, "docs", "globex", 3)
+        assert len(lease(client, "docs", max=9, lease="10m")) == 2
+        wait_until(lambda: "the key globex stands still" in tribe(node, "alerts", "--json").stdout, "the alert", 40, 0.5)
+        send(node, "PUT", route("docs", "globex"), {"paused": True})
+        assert 'tribe_jobs_stalled_key_seconds{queue="docs"} 0' in client.request("GET", "/metrics").body.decode()
 
-    late = enqueue(client, queue, startBy=(now - hour).isoformat())
-    assert lease(client, queue) == [] and look(client, late)["expired"]
-    for members in (deadline | {"expiresIn": "1h"}, {"onDead": {"type": "t", **deadline}},
-                    {"startBy": "9999-01-01T00:00:00Z"}):
-        answer = post_json(client, "/v1/jobs", {"type": "t", **members})
-        assert answer.status == 422 and answer.json()["errors"][0]["pointer"].endswith("/startBy")
+
+def test_two_workers_keep_to_a_rate_of_tokens_through_a_failover_and_an_override_outlasts_it_and_a_backup(tmp_path):
+    costs = [90, 5, 5, 30, 100, 5, 60, 5, 5, 45] * 2
+    starts: list[tuple[float, int]] = []
+    done: set[str] = set()
+
+    def work(node):
+        deadline = time.monotonic() + 60
+        while len(done) < len(costs) and time.monotonic() < deadline:
+            with suppress(OSError, BrokenAnswer), Connection(node.port) as client:
+                answer = post_json(client, "/v1/queues/docs/lease", {"wait": "1s", "lease": "2s"})
+                for job in answer.json().get("jobs", []):
+                    # By the log's clock, which a busy machine does not distort.
+                    starts.append((datetime.fromisoformat(job["expiresAt"]).timestamp(), job["payload"]))
+                    if settle(client, job).status == 200:
+                        done.add(job["id"])
+
+    with running(3, jobPartitions=1) as cluster, ThreadPoolExecutor() as pool:
+        wait_until_all_is_well(cluster["n1"])
+        leader = cluster[groups(cluster["n1"])[0]["leader"]]
+        others = cluster.others(leader)
+        send(leader, "PUT", route("docs", "llm"), {"rate": {"count": 100, "per": "500ms"}})
+        with Connection(leader.port) as client:
+            for cost in costs:
+                enqueue(client, "docs", payload=cost,
+                        limit={"key": "llm", "rate": {"count": 9_000, "per": "1s"}, "cost": cost})
+
+        workers = [pool.submit(work, node) for node in others]
+        wait_until(lambda: len(done) >= 6, "some jobs are done", 30)
+        leader.kill()
+        for worker in workers:
+            worker.result()
+        assert tribe(others[0], "backup", str(tmp_path / "backup")).returncode == 0
+
+    assert len(done) == len(costs)
+    assert max(sum(cost for at, cost in starts if begin <= at < begin + 0.499) for begin, _ in starts) <= 100
+    with running(1, jobPartitions=1) as cluster:
+        assert tribe(cluster["n1"], "restore", str(tmp_path / "backup")).returncode == 0
+        assert cluster["n1"].get(route("docs", "llm"))["rate"]["count"] == 100

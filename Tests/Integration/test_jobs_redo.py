@@ -98,7 +98,7 @@ def test_a_backup_and_a_closed_file_have_no_mark(tmp_path):
             before = set(load.jobs)
             assert run(node, "backup", tmp_path / "backup").returncode == 0
             load.wait_for_rings([node])
-        assert node.stop() == 0 and not ring(node).exists() and stored(node, "PRAGMA user_version") == 12
+        assert node.stop() == 0 and not ring(node).exists() and stored(node, "PRAGMA user_version") == 13
     with running(1, **SETTINGS) as target:
         wait_until(lambda: run(target["n1"], "restore", tmp_path / "backup").returncode == 0, "the restore", 30)
         assert before <= all_jobs(target["n1"]).keys()
@@ -126,7 +126,7 @@ def test_a_damaged_ring_is_never_taken_for_an_empty_one(damage):
             return None
 
         batches = wait_until(crash, "a crash that leaves several batches", 60)
-        assert stored(node, "PRAGMA user_version") == 112
+        assert stored(node, "PRAGMA user_version") == 113
         content = bytearray(ring(node).read_bytes())
         content[batches[-2] + 40] ^= 1
         ring(node).unlink()
@@ -176,7 +176,7 @@ def test_a_ring_that_fails_is_logged_and_gives_way_to_commits(frail, fault, word
         wait_until(lambda: "redo files" in str(frail.get("/v1/cluster/status").get("warnings")), "status warns")
         load.wait_for_rings([])
         frail.kill()
-    assert not ring(frail).exists() and stored(frail, "PRAGMA user_version") == 12
+    assert not ring(frail).exists() and stored(frail, "PRAGMA user_version") == 13
     wait_until_settled([frail.start()])
     load.check()
 
@@ -186,6 +186,6 @@ def test_a_ring_works_on_a_file_system_that_refuses_direct_writes(frail, tmp_pat
     with Load(frail) as load:
         load.wait_for_rings([frail])
         frail.kill()
-    assert "redo file has failed" not in frail.output() and stored(frail, "PRAGMA user_version") == 112
+    assert "redo file has failed" not in frail.output() and stored(frail, "PRAGMA user_version") == 113
     wait_until_settled([frail.start()])
     load.check()

@@ -68,11 +68,27 @@ def test_a_cluster_with_gate_15_edits_jobs_and_stays_unfinished_until_it_is_told
             expect_finished_moves(cluster)
             wait_until(lambda: all(map(asks_for_finish, cluster.nodes)), "all nodes ask for the finish", 20, 0.1)
 
+        expect_keys_to_wait(first)
         run(first, "upgrade", "finish", "--yes")
         wait_until(lambda: not any(map(asks_for_finish, cluster.nodes)), "all nodes know of the finish", 20, 0.1)
         restart_all(cluster, "kill")
         expect_finished_upgrade(cluster)
         expect_edits_and_fences(first, "finished")
+        assert ask(first, "PUT", "/v1/queues/keyed/limits/k", {"paused": True})["held"] == 1
+
+
+def expect_keys_to_wait(node):
+    """What needs job tables 13 is refused, but a settlement never is."""
+    job = {"type": "t", "queue": "keyed", "limit": {"key": "k", "concurrency": 1}}
+    ask(node, "POST", "/v1/jobs", job)
+    for request in [("PUT", "/v1/queues/keyed/limits/k", {"paused": True}), ("GET", "/v1/queues/keyed/limits"),
+                    ("GET", "/v1/jobs?queue=keyed&key=k"),
+                    ("POST", "/v1/jobs", job | {"limit": job["limit"] | {"cost": 2}})]:
+        assert send(node, *request).json()["code"] == "upgrade_pending"
+
+    (leased,) = ask(node, "POST", "/v1/queues/keyed/lease", {})["jobs"]
+    assert "accepts" not in leased
+    ask(node, "POST", f"/v1/jobs/{leased['id']}/release", {"token": leased["token"], "refund": True})
 
 
 @each_release_with("backup.xz")

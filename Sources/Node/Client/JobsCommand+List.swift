@@ -39,6 +39,9 @@ extension JobsCommand {
             help: ArgumentHelp("With --queue: the jobs that are still in this sequence, in order.", valueName: "key"))
         var sequence: String?
 
+        @Option(help: ArgumentHelp("With --queue: the jobs of this limit key, running ones first.", valueName: "key"))
+        var key: String?
+
         @Option(help: ArgumentHelp("Only jobs with this text in their payload or in an error.", valueName: "text"))
         var search: String?
 
@@ -56,7 +59,7 @@ extension JobsCommand {
                 let state = state.map(JobText.state(named:))
                 let given = [
                     ("queue", queue), ("state", state), ("type", type), ("tag", tag), ("sequence", sequence),
-                    ("search", search),
+                    ("key", key), ("search", search),
                 ]
                 let filters = given.compactMap { name, value in
                     value.map { "\(name)=\(NodeClient.percentEncoded($0))" }

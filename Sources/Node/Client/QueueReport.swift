@@ -32,6 +32,8 @@ struct QueueReport: Decodable {
     /// Not in lists.
     let breakerState: String?
     let push: Push?
+    /// False if every held job waits for a paused key or behind its sequence. Nil if that is not known.
+    let unpausedHeld: Bool?
     private let oldestAge: String?
 
     /// How long the oldest ready job has waited.

@@ -30,7 +30,10 @@ struct QueueStandstill: Decodable {
             let state = breaker.state == "half_open" ? "half open" : "open"
             return "breaker \(Terminal.cut(breaker.name, to: 40)) is \(state)"
         }
-        guard counts.ready > 0 else { return counts.held > 0 ? "jobs wait for their limits or sequences" : nil }
+        if counts.ready == 0, counts.held > 0 {
+            return "jobs wait for \(queue.unpausedHeld == false ? "paused keys" : "their limits") or sequences"
+        }
+        guard counts.ready > 0 else { return nil }
         if queue.ordered == true, counts.leased == 0, counts.retrying > 0 {
             return "ordered, and a job waits for its retry"
         }

@@ -76,14 +76,17 @@ extension QueuesCommand {
 
     struct Limit: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Limit how many jobs of a queue run, or hold them back while a breaker is open.",
+            abstract: "Limit how many jobs of a queue or of a key run, or hold them back while a breaker is open.",
             discussion: """
-                Settings that you leave out stay as they are, and the value off removes one.
+                Settings that you leave out stay as they are, and the value off removes one. With --key, each number \
+                that you set outranks the one that the key's jobs give.
 
                 EXAMPLES
                   tribe queues limit mail --rate 2/1s --breaker email
                   tribe queues limit imports --concurrency 1 --ordered on
                   tribe queues limit mail --rate off
+                  tribe queues limit docs --key llm:globex --concurrency 10 --rate 600/1m
+                  tribe queues limit docs --key llm:globex --reset
                 """)
 
         @Argument(help: "Name of the queue.")
@@ -101,6 +104,12 @@ extension QueuesCommand {
         @Option(help: ArgumentHelp("No jobs start while this breaker is open.", valueName: "name"))
         var breaker: String?
 
+        @Option(help: ArgumentHelp("Set the concurrency or rate of this limit key.", valueName: "key"))
+        var key: String?
+
+        @Flag(help: "With --key: the jobs' own numbers apply again, and a pause ends.")
+        var reset = false
+
         @OptionGroup var options: ClientOptions
 
         private var rateParts: (count: Int, period: String)? {
@@ -111,9 +120,13 @@ extension QueuesCommand {
         }
 
         func validate() throws {
+            let hasNumbers = (concurrency ?? rate) != nil
             let errors = [
+                (reset && key == nil, "--reset needs --key."),
+                (key != nil && (ordered ?? breaker) != nil, "A key has neither --ordered nor --breaker."),
+                (key != nil && reset == hasNumbers, "With --key, give either --concurrency and --rate, or --reset."),
                 (
-                    (concurrency ?? rate ?? ordered ?? breaker) == nil,
+                    key == nil && !hasNumbers && (ordered ?? breaker) == nil,
                     "Give --concurrency, --rate, --ordered or --breaker."
                 ),
                 (concurrency.map { $0 != "off" && Int($0) == nil } ?? false, "--concurrency takes a number, or off."),
@@ -125,29 +138,33 @@ extension QueuesCommand {
 
         func run() throws {
             try reportingFailures {
-                try QueuesCommand.put(name, options) { json in
-                    let all = [
-                        ("concurrency", concurrency), ("rate", rate), ("ordered", ordered), ("breaker", breaker),
-                    ]
-                    for (name, value) in all where value == "off" {
-                        json.key(name)
-                        json.null()
-                    }
-                    if let count = concurrency.flatMap({ Int($0) }) { json.member("concurrency", count) }
-                    if ordered == "on" { json.member("ordered", true) }
-                    if let breaker, breaker != "off" { json.member("breaker", breaker) }
-                    guard let (count, period) = rateParts else { return }
-                    json.object("rate") { json in
-                        json.member("count", count)
-                        json.member("per", period)
-                    }
-                }
+                if let key, reset { return try QueuesCommand.reset(key: key, in: name, options) }
+                if let key { return try QueuesCommand.change(key: key, in: name, options, writeSettings) }
+                try QueuesCommand.put(name, options, writeSettings)
                 guard let breaker, breaker != "off",
                     (try? options.client().ask("GET", "/v1/breakers/" + NodeClient.percentEncoded(breaker)))?.status
                         == 404
                 else { return }
                 HostProcess.writeToStandardError(
                     "tribe: the breaker '\(breaker)' is unknown, and counts as closed until it is used\n")
+            }
+        }
+
+        private func writeSettings(to json: inout JSONWriter) {
+            let all = [
+                ("concurrency", concurrency), ("rate", rate), ("ordered", ordered), ("breaker", breaker),
+            ]
+            for (name, value) in all where value == "off" {
+                json.key(name)
+                json.null()
+            }
+            if let count = concurrency.flatMap({ Int($0) }) { json.member("concurrency", count) }
+            if ordered == "on" { json.member("ordered", true) }
+            if let breaker, breaker != "off" { json.member("breaker", breaker) }
+            guard let (count, period) = rateParts else { return }
+            json.object("rate") { json in
+                json.member("count", count)
+                json.member("per", period)
             }
         }
     }

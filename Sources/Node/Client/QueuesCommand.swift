@@ -13,8 +13,8 @@ package struct QueuesCommand: ParsableCommand {
               tribe queues redrive mail --type send_email --dry-run
             """,
         subcommands: [
-            List.self, Show.self, Sequences.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self,
-            Limit.self, Delete.self,
+            List.self, Show.self, Keys.self, Sequences.self, Pause.self, Resume.self, Purge.self, Redrive.self,
+            Push.self, Limit.self, Delete.self,
         ],
         defaultSubcommand: List.self)
 
@@ -113,44 +113,61 @@ extension QueuesCommand {
 
     struct Pause: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Stop handing out jobs of a queue. Workers finish the ones they have.",
+            abstract: "Stop handing out the jobs of a queue, or of one key. Workers finish the ones they have.",
             discussion: """
                 EXAMPLES
                   tribe queues pause mail
+                  tribe queues pause docs --key llm:globex
                 """)
 
         @Argument(help: "Name of the queue.")
         var name: String
 
+        @Option(help: ArgumentHelp("Only the jobs of this limit key.", valueName: "key"))
+        var key: String?
+
         @OptionGroup var unknown: CreateOption
         @OptionGroup var options: ClientOptions
 
         func run() throws {
-            try reportingFailures { try QueuesCommand.postAction(name, "pause" + unknown.query, options) }
+            try reportingFailures { try QueuesCommand.setPaused(true, name, key: key, unknown, options) }
         }
     }
 
     struct Resume: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Resume a paused queue.",
+            abstract: "Resume a paused queue, or one key.",
             discussion: """
                 EXAMPLES
                   tribe queues resume mail
+                  tribe queues resume docs --key llm:globex
                 """)
 
         @Argument(help: "Name of the queue.")
         var name: String
 
+        @Option(help: ArgumentHelp("Only the jobs of this limit key.", valueName: "key"))
+        var key: String?
+
         @OptionGroup var unknown: CreateOption
         @OptionGroup var options: ClientOptions
 
         func run() throws {
-            try reportingFailures { try QueuesCommand.postAction(name, "resume" + unknown.query, options) }
+            try reportingFailures { try QueuesCommand.setPaused(false, name, key: key, unknown, options) }
         }
     }
 
-    private static func postAction(_ name: String, _ word: String, _ options: ClientOptions) throws {
-        let answer = try options.client().request("POST", path(name, word))
+    private static func setPaused(
+        _ isPaused: Bool, _ name: String, key: String?, _ unknown: CreateOption, _ options: ClientOptions
+    ) throws {
+        let client = try options.client()
+        if let key {
+            // A key's route creates its queue, and a misspelled name would then pause nothing.
+            if !unknown.create { _ = try client.request("GET", "/v1/queues/" + NodeClient.percentEncoded(name)) }
+            return try change(key: key, in: name, options) { $0.member("paused", isPaused) }
+        }
+
+        let answer = try client.request("POST", path(name, (isPaused ? "pause" : "resume") + unknown.query))
         answer.warnIfNew("queue", name)
         if options.json { Terminal.print(json: answer.body) }
     }

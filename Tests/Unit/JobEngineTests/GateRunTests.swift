@@ -182,9 +182,11 @@ struct GateRunTests {
 
     @Test(arguments: 0..<60 as Range<UInt64>) func jobsOfOneGateTakeTurnsAndAllEnd(seed: UInt64) throws {
         let isUpgradedLate = seed % 3 == 0
-        let run = try GateRun(seed: seed, version: isUpgradedLate ? 11 : 12)
+        let run = try GateRun(seed: seed, version: isUpgradedLate ? 11 : 12 + Int(seed % 2))
         for number in 0..<500 {
             if isUpgradedLate, number == 150 { try run.upgradeMachine() }
+            // The check of damage compares the counts of waiting jobs with their rows.
+            if number == 300, seed % 4 != 2 { try run.jobs.upgradeMachine(to: 13) }
             try run.step()
             if number % 25 == 0 { try #require(try JobDamage(in: run.jobs.machine.database).isEmpty) }
         }

@@ -197,7 +197,56 @@ enum JobSamples {
         ]
     }
 
-    static let entries: [(String, JobEntry)] = (commands + upgradedCommands + gatedCommands + finishedCommands).map {
+    /// These need the tables of version 13.
+    static var keyCommands: [(String, JobCommand)] {
+        var change = KeyChange(queue: "mail", key: "llm:globex", author: "ada", [.rate, .pause])
+        change.limit = limit
+        change.isPaused = true
+        var costly = planned
+        costly.plan?.limit?.cost = 2
+        let refund = Settlement.Outcome.release(after: 500, reason: "breaker", refunds: true)
+        return [
+            ("entry-set-key", .setKey(change)), ("entry-cost", .enqueue(EnqueueRequest(queue: "mail", jobs: [costly]))),
+            ("entry-refund", .settle([Settlement(id: id, token: JobToken(rawValue: 7), outcome: refund)])),
+        ]
+    }
+
+    private static var keyAnswers: [(String, JobAnswer)] {
+        var key = KeyDetails(name: "llm:globex")
+        key.own = limit
+        key.override = KeyOverride()
+        key.held = 3
+        key.heldSince = time
+        key.hold = .rate(until: time)
+        var page = KeyPage()
+        page.keys = [key]
+        page.next = key.name
+
+        var queue = figures
+        queue.hasUnpausedHeld = false
+        var listed = summary
+        listed.keyRank = 9
+        var leased = LeasedJob(
+            id: id, queue: "mail", type: "send", payload: [], attempt: 1, attemptsMax: 3, token: JobToken(rawValue: 7),
+            expiresAt: time, enqueuedAt: time, priority: 5, tags: [])
+        leased.terms.takesRefund = true
+        return [
+            ("answer-keys", .keys(page)), ("answer-queues-held", .queues([queue])),
+            ("answer-jobs-of-key", .jobs([listed], next: nil)), ("answer-leased-refund", .leased([leased])),
+        ]
+    }
+
+    private static var keyQueries: [(String, JobQuery)] {
+        var filter = JobFilter()
+        filter.queue = "mail"
+        filter.key = "llm:globex"
+        let named = KeyQuery(queue: "mail", .named(after: "a", text: "glob", onlyOverridden: true))
+        return [("query-keys", .keys(named)), ("query-list-key", .list(filter, after: nil, limit: 10))]
+    }
+
+    private static let allCommands = commands + upgradedCommands + gatedCommands + finishedCommands + keyCommands
+
+    static let entries: [(String, JobEntry)] = allCommands.map {
         ($0, JobEntry($1, id: WriteID(high: 1 << 63, low: 42), time: time))
     }
 
@@ -229,7 +278,9 @@ enum JobSamples {
         return figures
     }
 
-    static let answers: [(String, JobAnswer)] =
+    static let answers = olderAnswers + keyAnswers
+
+    private static let olderAnswers: [(String, JobAnswer)] =
         [
             ("answer-enqueued", .enqueued([Enqueued(id: id), Enqueued(id: other, isDuplicate: true)])),
             (
@@ -290,7 +341,9 @@ enum JobSamples {
         return filter
     }
 
-    static let queries: [(String, JobQuery)] = [
+    static let queries = olderQueries + keyQueries
+
+    private static let olderQueries: [(String, JobQuery)] = [
         ("query-job", .job(id)),
         ("query-list", .list(filter, after: JobPosition(rank: 1, id: id), limit: 100)),
         ("query-queues", .queues),

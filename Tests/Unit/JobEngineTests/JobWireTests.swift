@@ -23,8 +23,9 @@ struct JobWireTests {
         #expect(waiting == JobSamples.finishedCommands.map(\.0).filter { !needingNoTables.contains($0) })
     }
 
-    @Test func noCommandThatThePreviousReleaseReadsWaitsForTheFinish() {
-        #expect(JobSamples.entries.filter(\.1.command.needsFinish).isEmpty)
+    @Test func onlyWhatThePreviousReleaseCannotReadWaitsForTheFinish() {
+        #expect(JobSamples.entries.filter(\.1.command.needsFinish).map(\.0) == JobSamples.keyCommands.map(\.0))
+        #expect(JobSamples.queries.filter(\.1.needsFinish).map(\.0) == ["query-keys", "query-list-key"])
     }
 
     @Test func everyPrefixIsRefused() {

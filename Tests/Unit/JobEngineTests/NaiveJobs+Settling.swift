@@ -47,7 +47,7 @@ extension NaiveJobs {
             jobs[jobIndex].progress = progress ?? job.progress
             (jobs[jobIndex].state, jobs[jobIndex].at) = (.leased, time + (lease ?? job.lease))
             return .done(.leased, expiresAt: jobs[jobIndex].at)
-        case .release(let delay, _):
+        case .release(let delay, _, _):
             if isLate { return .done(job.state, expiresAt: nil) }
             end(jobIndex, .released, nil)
             jobs[jobIndex].attempt -= 1

@@ -79,7 +79,8 @@ struct NaiveJobs {
                 .sorted { ($0.at, $0.id) < ($1.at, $1.id) }
             for job in dead.prefix(max) { restart(job.id) }
             return .changed(count: min(dead.count, max), hasMore: dead.count > max)
-        case .setRules, .schedule, .fire, .removeDead, .resume, .durable, .many, .step, .deleteQueue, .fence, .edit:
+        case .setRules, .schedule, .fire, .removeDead, .resume, .durable, .many, .step, .deleteQueue, .fence, .edit,
+            .setKey:
             return .refused(.upgradePending)
         }
     }

@@ -23,7 +23,8 @@ struct TurnTests {
         return found
     }
 
-    @Test(.optimisedOnly, arguments: [9, 10, 11]) func allFeaturesOfAQueueTogetherKeepTheirPromises(version: Int) throws
+    @Test(.optimisedOnly, arguments: [9, 10, 11, 13]) func allFeaturesOfAQueueTogetherKeepTheirPromises(version: Int)
+        throws
     {
         let found = try broken(1...Self.seeds, version: version)
         #expect(found == [:])

@@ -41,9 +41,7 @@ extension WorkerPlan {
         guard !queue.paused, queue.breakerState != "open" else { return nil }
 
         let isLimited = queue.breakerState == "half_open" || queue.rate != nil || queue.concurrency != nil
-        // A sequence in which nothing runs may stand still for hours too.
-        let standing = counts.held > 0 && counts.leased == 0 ? try countBehind(in: encoded) : 0
-        let states = (counts.held > standing ? ["held"] : []) + (isLimited ? ["ready"] : [])
+        let states = (try hasPassingHeld(queue, encoded) ? ["held"] : []) + (isLimited ? ["ready"] : [])
         guard try hasOwnJob(in: encoded, states: states) else { return nil }
 
         let isIdle = counts.leased == 0 && counts.retrying < queue.concurrency ?? 1
@@ -53,6 +51,15 @@ extension WorkerPlan {
         let rateTime = queue.rate.flatMap { DurationText.milliseconds(ofSum: $0.per) }
         return .blocked(
             queue: name, id: first.id, type: first.type, rateTime: .milliseconds(UInt64(clamping: rateTime ?? 0)))
+    }
+
+    /// A paused key, and a sequence in which nothing runs, may stand still for hours too.
+    private func hasPassingHeld(_ queue: QueueReport, _ encoded: String) throws(CommandFailure) -> Bool {
+        let counts = queue.counts
+        guard counts.held > 0 else { return false }
+        guard queue.unpausedHeld != false else { return counts.leased > 0 ? try countBehind(in: encoded) > 0 : false }
+        if counts.leased > 0 { return true }
+        return try counts.held > countBehind(in: encoded)
     }
 
     /// The jobs that wait in sequences.

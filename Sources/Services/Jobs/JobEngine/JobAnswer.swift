@@ -32,6 +32,7 @@ package enum JobAnswer: Hashable, Sendable {
     case fence(JobID)
     /// The number of the job's edits so far, and the change that undoes this one.
     indirect case edited(count: Int, undo: JobEdit.Change)
+    indirect case keys(KeyPage)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
     package static let runsPoisonSuspect = JobAnswer.changed(count: 1, hasMore: false)
@@ -112,6 +113,8 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case editsWait = 28
     case noSuchResult = 29
     case damagedPayload = 30
+    /// The queue has as many overrides as it can (`JobLimits.overridesMax`).
+    case tooManyOverrides = 31
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -168,6 +171,8 @@ package struct LeasedJob: Hashable, Sendable {
         package var limitKey: String?
         /// See `NewJob.hasOwnTimeout`.
         package var timeout: Interval?
+        /// A rate may count this start, and a release can give it back (job rule: refunds).
+        package var takesRefund = false
     }
 
     package init(
@@ -223,6 +228,8 @@ package struct JobSummary: Hashable, Sendable {
     package var cause: CancelCause?
     @Boxed package var sequencePosition: SequencePosition?
     @Boxed package var waitsFor: WaitCause?
+    /// The rank of its position, only in the list of a key's jobs.
+    package var keyRank: UInt64?
 
     package init(
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,
@@ -313,7 +320,8 @@ package struct QueueFigures: Hashable, Sendable {
     package var retention: JobRetention
     /// By `JobState.rawValue`.
     package var counts: [Int]
-    /// When the oldest ready job became ready, or a job of an implicit sequence is due. Nil if there is none.
+    /// When the oldest ready job became ready or was admitted, or a job of an implicit sequence is due. Nil if there is
+    /// none.
     package var oldestReadyAt: WallTime?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0
@@ -323,11 +331,15 @@ package struct QueueFigures: Hashable, Sendable {
     package var failed: UInt64 = 0
     /// Without the secrets of its target.
     package var setup: QueueSetup?
-    /// The earliest `WaitingSequence.since` whose first job is not scheduled. This and the next member are for the
+    /// Whether a held job waits for a key that is not paused, or for the end of a cancellation hold. Nil without held
+    /// jobs, and before version 13.
+    package var hasUnpausedHeld: Bool?
+    /// The earliest `WaitingSequence.since` whose first job is not scheduled. This and the later members are for the
     /// leader's metrics, and not encoded.
     package var oldestSequenceAt: WallTime?
     /// Sequences whose first job is dead; at most 1,000 are counted.
     package var blockedSequences = 0
+    package var stalledKey: StalledKey?
 
     package init(name: String, retention: JobRetention, counts: [Int]) {
         self.name = name

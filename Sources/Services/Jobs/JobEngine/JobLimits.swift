@@ -33,6 +33,15 @@ package enum JobLimits {
     /// The highest concurrency limit and rate limit (leases per period) of a queue or a key.
     package static let concurrencyMax = 10_000
     package static let rateMax = 1_000_000_000
+    /// Overrides per queue.
+    package static let overridesMax = 100_000
+    /// Keys in a page, and the names that one page of a search looks at.
+    package static let keysPerPageMax = 100
+    static let keysScannedMax = 10_000
+    /// Where the count of a key's held jobs stops. Once a page has counted `countedPerPageMax` jobs, the counts of its
+    /// other keys stop at `rowsPerPageMax`.
+    package static let heldCountedMax = 10_000
+    static let countedPerPageMax = 50_000
     package static let priorityMax: UInt8 = 9
     /// The type of the job that `tribe queues push --test` sends.
     package static let pushTestType = "tribe.test"

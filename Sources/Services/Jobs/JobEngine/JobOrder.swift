@@ -11,9 +11,12 @@ extension JobFilter {
         case fallingRank
         /// That of a sequence.
         case place
+        /// That of a limit key; see `KeyLists`.
+        case key
     }
 
     private var order: Order {
+        guard key == nil else { return .key }
         guard sequence == nil else { return .place }
         guard tag == nil, let state else { return .id }
         return state.isSettled ? .fallingRank : .rank
@@ -25,6 +28,7 @@ extension JobFilter {
             switch order {
             case .id: UInt64(0)
             case .place: job.sequencePosition?.place ?? 0
+            case .key: job.keyRank ?? 0
             case .rank, .fallingRank:
                 job.state == .ready ? JobRank.ready(job.priority, at: job.stateAt) : job.stateAt.milliseconds
             }
@@ -35,6 +39,7 @@ extension JobFilter {
     package func isInOrder(_ left: JobPosition, _ right: JobPosition) -> Bool {
         switch order {
         case .id: left.id > right.id
+        case .key: KeyLists.isInOrder(left, right)
         case .rank, .place: (left.rank, left.id) < (right.rank, right.id)
         case .fallingRank: (left.rank, left.id) > (right.rank, right.id)
         }

@@ -31,6 +31,7 @@ extension LeasedJob {
             json.member("priority", Int(priority))
             if let key = terms.limitKey { json.member("limitKey", key) }
             if let timeout = terms.timeout { json.member("timeout", duration: timeout) }
+            if terms.takesRefund { json.member("accepts", texts: ["refund"]) }
             let (trace, tags) = JobTrace.split(tags)
             json.member("tags", texts: tags)
             trace?.write(to: &json)
@@ -151,6 +152,7 @@ extension QueueFigures {
         json.object("counts") { json in
             for state in JobState.allCases { json.member(state.word, count(of: state)) }
         }
+        if let hasUnpausedHeld { json.member("unpausedHeld", hasUnpausedHeld) }
         if let oldestReadyAt {
             json.member("oldestAge", duration: now.since(oldestReadyAt))
         } else {

@@ -106,6 +106,16 @@ extension JobExchange {
         return admits([name]) ? name : nil
     }
 
+    /// The path's second parameter, or nil if it is not percent-encoded text.
+    var secondInPath: String? {
+        guard let match = exchange.match else { return nil }
+        let head = exchange.head
+        var bytes: [UInt8] = []
+        let raw = head.path.extracting(match.parameters[1])
+        guard (try? PercentCoding.decode(segment: raw, appendingTo: &bytes)) != nil else { return nil }
+        return String(validating: bytes, as: UTF8.self)
+    }
+
     /// Returns the job id in the path. If it is malformed, responds with 404 and returns nil.
     func jobInPath() -> JobID? {
         guard let match = exchange.match else { preconditionFailure("a job's route without a match") }

@@ -12,8 +12,8 @@ enum JobPaging {
 /// The parameters of `GET /v1/jobs`.
 enum JobListParameters {
     static let all: [Operation.Parameter] = [
-        .query(queue), .query(state), .query(type), .query(tag), .query(sequence), .query(parent), .query(from),
-        .query(to), .query(search), .query(extras), .query(JobPaging.limit), .query(JobPaging.cursor),
+        .query(queue), .query(state), .query(type), .query(tag), .query(sequence), .query(key), .query(parent),
+        .query(from), .query(to), .query(search), .query(extras), .query(JobPaging.limit), .query(JobPaging.cursor),
     ]
 
     /// Nil stands for `unfinished`.
@@ -35,6 +35,8 @@ enum JobListParameters {
     static let tag = QueryParameter("tag", name, "Only jobs with this tag.")
     static let sequence = QueryParameter(
         "sequence", name, "With queue: the unfinished jobs of this sequence, and a dead one that blocks it, in order.")
+    static let key = QueryParameter(
+        "key", name, "With queue: the jobs of this limit key. Running ones come first, and then those that are next.")
     private static let from = QueryParameter("from", .time, "Only jobs enqueued at or after this time.")
     private static let to = QueryParameter("to", .time, "Only jobs enqueued at or before this time.")
 
@@ -48,6 +50,7 @@ enum JobListParameters {
         filter.type = exchange[type]
         filter.tag = exchange[tag]
         filter.sequence = exchange[sequence]
+        filter.key = exchange[key]
         filter.from = exchange[from]
         filter.to = exchange[to]
         return filter

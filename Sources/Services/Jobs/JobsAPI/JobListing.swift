@@ -45,6 +45,9 @@ struct JobListing: Sendable {
         guard filter.sequence == nil || filter.queue != nil else {
             return exchange.respond(invalid: [JobListParameters.sequence.makeError("This needs queue.")])
         }
+        guard filter.key == nil || (filter.queue != nil && filter.sequence == nil) else {
+            return exchange.respond(invalid: [JobListParameters.key.makeError("This needs queue, and no sequence.")])
+        }
         let text = exchange[JobListParameters.search]
         var extras = exchange[JobListParameters.extras] ?? []
         if text != nil || extras.contains(.preview) { extras.insert(.lastError) }

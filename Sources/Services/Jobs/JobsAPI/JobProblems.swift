@@ -63,6 +63,8 @@ extension Problem {
             self.init(.storageFailed, detail + " A change may still take effect.")
         case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
+        case .tooManyOverrides:
+            self.init(.conflict, "A queue has at most \(JobLimits.overridesMax) keys with overrides: reset some.")
         case .upgradePending, .upgradeUnfinished:
             self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
         case .tooManySteps:

@@ -5,7 +5,8 @@ import Web
 // The rows of the route table about jobs.
 extension JobService {
     package static let routes: [APIRoute] =
-        enqueueRoutes + workerRoutes + jobRoutes + stepRoutes + queueRoutes + scheduleRoutes + recoveryRoutes
+        enqueueRoutes + workerRoutes + jobRoutes + stepRoutes + queueRoutes + keyRoutes + scheduleRoutes
+        + recoveryRoutes
 
     private static let recoveryRoutes: [APIRoute] = [
         APIRoute(Route(.post, "/v1/cluster/jobs/begin", .beginJobs, .anywhere(RecoveryHandlers.begin))),
@@ -13,6 +14,15 @@ extension JobService {
         APIRoute(Route(.post, "/v1/cluster/jobs/salvage", .salvageJobs, .anywhere(RecoveryHandlers.salvage))),
         APIRoute(Route(.post, "/v1/cluster/jobs/resume", .resumeJobs, .anywhere(RecoveryHandlers.resume))),
         APIRoute(Route(.post, "/v1/cluster/upgrade/finish", .finishUpgrade, .anywhere(UpgradeHandlers.finish))),
+    ]
+
+    private static let key = "/v1/queues/{queue}/limits/{key}"
+
+    private static let keyRoutes: [APIRoute] = [
+        APIRoute(Route(.get, "/v1/queues/{queue}/limits", .listLimits, .anywhere(KeyHandlers.list))),
+        APIRoute(Route(.get, key, .getLimit, .anywhere(KeyHandlers.get))),
+        APIRoute(Route(.put, key, .putLimit, .anywhere(KeyHandlers.put))),
+        APIRoute(Route(.delete, key, .deleteLimit, .anywhere(KeyHandlers.delete))),
     ]
 
     private static let schedule = "/v1/queues/{queue}/schedules/{id}"

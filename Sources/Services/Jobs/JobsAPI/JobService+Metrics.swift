@@ -133,7 +133,23 @@ extension JobService {
             let isRecent = row.queues.contains { queue in expiries.contains { $0.isRecent(in: queue.name, at: now) } }
             expiring.add(isRecent ? 1 : 0, ("queue", row.name))
         }
-        return failing(rows) + [expiring] + Self.sequences(rows, now: loop.now)
+        var details = MetricFamily.alertDetails
+        let alerted = failing(rows, &details) + [Self.stalledKeys(rows, now: loop.now, &details)]
+        return alerted + [details, expiring] + Self.sequences(rows, now: loop.now)
+    }
+
+    private static func stalledKeys(_ rows: [Row], now: WallTime, _ details: inout MetricFamily) -> MetricFamily {
+        var ages = MetricFamily(
+            MetricName.jobsStalledKeySeconds, .gauge,
+            "The longest time for which running jobs have filled a limit key, while none started and others were held.",
+            merging: .highest)
+        for row in rows {
+            let stalled = row.queues.filter { !$0.isPaused }.compactMap(\.stalledKey).min { $0.since < $1.since }
+            ages.add(stalled.map { Double(now.since($0.since).milliseconds) / 1e3 } ?? 0, ("queue", row.name))
+            guard let stalled else { continue }
+            details.add(detail: stalled.name, brief: stalled.name, to: ages.name, ("queue", row.name))
+        }
+        return ages
     }
 
     private static func sequences(_ rows: [Row], now: WallTime) -> [MetricFamily] {
@@ -155,9 +171,8 @@ extension JobService {
         return [ages, stuck]
     }
 
-    private func failing(_ rows: [Row]) -> [MetricFamily] {
+    private func failing(_ rows: [Row], _ details: inout MetricFamily) -> [MetricFamily] {
         let failures = ledCopies.map(\.failures)
-        var details = MetricFamily.alertDetails
         func summary(of queues: [QueueFigures], isBrief: Bool) -> String? {
             queues.compactMap { queue in
                 failures.compactMap { $0.summary(of: queue.name, isBrief: isBrief) }.first
@@ -181,7 +196,7 @@ extension JobService {
             MetricName.jobsFailing, "1 while the jobs of a queue with workers keep failing, else 0.", isPushed: false)
         let pushed = gauge(
             MetricName.pushFailing, "1 while the pushes of a queue keep failing, else 0.", isPushed: true)
-        return [worked, details, pushed]
+        return [worked, pushed]
     }
 
     private func waiting(_ named: Set<String>) -> MetricFamily {
@@ -320,6 +335,6 @@ extension JobPartitionView {
 extension QueueFigures {
     /// Ranks the queues, to decide which ones get a row of their own.
     fileprivate var weight: Int {
-        count(of: .ready) + count(of: .leased) + count(of: .retrying) + count(of: .scheduled) + count(of: .dead)
+        [JobState.ready, .held, .leased, .retrying, .scheduled, .dead].reduce(0) { $0 + count(of: $1) }
     }
 }

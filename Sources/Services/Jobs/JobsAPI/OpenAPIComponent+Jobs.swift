@@ -117,6 +117,8 @@ extension OpenAPIComponent {
                     .optional("limitKey", .string, "The key of its limit, if its enqueue gave one."),
                     .optional(
                         "timeout", .component(.duration), "The time limit of an attempt, if its enqueue gave one."),
+                    .optional(
+                        "accepts", .array(.string), "Further members that its settlement may have: refund."),
                     .trace,
                 ])), "The jobs leased to the caller.")
     ])
@@ -144,11 +146,15 @@ extension OpenAPIComponent {
             jobID, leaseToken,
             .required("outcome", .words(["complete", "fail", "extend", "release"]), "What to do with the job."),
             .optional("result", .any, "With complete: JSON that is kept with the job, up to 64 KiB."),
-            releaseReason,
+            releaseReason, releaseRefund,
         ] + failureMembers + extensionMembers)
 
     static let releaseReason = Schema.Member.optional(
         "reason", .string, "With release: what the job waits for. Its history and its waitsFor show this text.")
+
+    static let releaseRefund = Schema.Member.optional(
+        "refund", .boolean,
+        "With release, if the lease accepts it: the run has done nothing, so its start counts against no rate.")
 
     private static let settledMembers: [Schema.Member] = [
         .optional("state", stateWords, "The job's new state."),

@@ -34,6 +34,9 @@ extension OpenAPIComponent {
             .optional("new", .boolean, "true: the queue was unknown before this change."),
             .required("paused", .boolean, "Whether the queue is paused."),
             .required("counts", .dictionary(of: .integer), "Jobs by state."),
+            .optional(
+                "unpausedHeld", .boolean,
+                "With held jobs: false if each waits for a paused key, or behind an earlier job of its sequence."),
             .required(
                 "oldestAge", .nullable(.component(.duration)),
                 "How long the oldest ready job has waited; null if there is none."),

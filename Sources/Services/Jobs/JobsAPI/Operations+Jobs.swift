@@ -80,7 +80,7 @@ extension Operation {
         "releaseJob", "Return a job", detail: "Another worker gets it, and no attempt is counted.",
         [
             .optional("retryIn", .component(.duration), "Delay before it is ready again. Default: none."),
-            OpenAPIComponent.releaseReason,
+            OpenAPIComponent.releaseReason, OpenAPIComponent.releaseRefund,
         ])
 
     private static func settling(

@@ -31,7 +31,12 @@ extension JobPlan {
             concurrency: fields.optional("concurrency", JobLimit.concurrencyShape),
             rate: fields.optional("rate", JobLimit.rateShape))
         if limit == JobLimit() { fields.addError("key", "give concurrency, rate or both for this key") }
-        return key.map { KeyLimit(key: $0, limit) }
+        let cost = fields.optional("cost", .integer(in: 0...JobLimits.rateMax)) ?? 1
+        if let count = limit.rate?.count, cost > count {
+            fields.addError(
+                "cost", "\(cost) is more than the whole rate of \(count): lower the cost, or raise the rate")
+        }
+        return key.map { KeyLimit(key: $0, limit, cost: cost) }
     }
 
     private static let followUp = JSONShape<NewJob>.object { JobBody.readJob(&$0, as: .followUp) }
@@ -60,6 +65,7 @@ extension JobPlan {
             json.object("limit") { json in
                 json.member("key", limit.key)
                 limit.limit.write(to: &json)
+                if limit.cost != 1 { json.member("cost", limit.cost) }
             }
         }
         for followUp in followUps where followUp.job.plan?.message == nil {

@@ -8,12 +8,16 @@ enum SettlementBody {
         case complete, fail, extend, release
     }
 
+    private static let members = [
+        "token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress", "reason", "refund",
+    ]
+
     static let shape = JSONShape<Settlement>.object { fields in
         let id = fields.required("id", .jobID)
         let word: Word? = fields.required("outcome", .word)
         guard let word else {
             // Consume the members of all outcomes, so that they are not also reported as unknown.
-            for name in ["token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress", "reason"] {
+            for name in members {
                 _ = fields.value(name)
             }
             return nil
@@ -46,7 +50,8 @@ enum SettlementBody {
             outcome = .extend(lease: lease, progress: fields.optional("progress", .shortSource))
         case .release:
             let delay = fields.optional("retryIn", .duration(in: JobRanges.delay))
-            outcome = .release(after: delay, reason: fields.optional("reason", .errorText))
+            let reason = fields.optional("reason", .errorText)
+            outcome = .release(after: delay, reason: reason, refunds: fields.optional("refund", .boolean) ?? false)
         }
         return token.map { ($0, outcome) }
     }

@@ -124,6 +124,7 @@ struct Health: Equatable, Sendable {
         case "backup-overdue": "on each server, `journalctl -u tribe-offsite -u tribe-backup` shows why backups fail"
         case "dead-jobs": "`\(list) --state dead` shows their errors"
         case "jobs-failing", "push-failing": "`\(list) --state retrying` shows their errors"
+        case "jobs-late": "`tribe queues list` and `tribe queues keys\(queue)` say what the jobs wait for"
         case "sequence-stuck": "`tribe queues sequences\(queue)` shows the job that holds each sequence up"
         case "outbox-late":
             "in the application's database, `SELECT seq, created_at, error FROM tribe_outbox` shows the rows"
@@ -251,6 +252,8 @@ extension Health {
                 remedy: "`tribe queues list` says why the queue stands still")
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
+        // Never a failure: an import may well fill its key for an hour.
+        for issue in stalledKeys(figures) { check.warn(15, max: 15, issue) }
         for sample in figures.families.samples(of: MetricName.jobsPartitionsWithoutQuorum) where sample.value.number > 0
         {
             let count = Int(sample.value.number)
@@ -259,6 +262,19 @@ extension Health {
             check.fail(40, Issue(text, rule: "jobs-no-quorum", topic: .jobMajority, remedy: "start the missing nodes"))
         }
         return check
+    }
+
+    private static func stalledKeys(_ figures: ClusterFigures) -> [Issue] {
+        let stalled = StalledKeys(figures.families, figures.details)
+        return stalled.seconds.filter { $0.value > lateSeconds }.sorted { $0.key < $1.key }.map { queue, seconds in
+            let name = stalled.name(in: queue)
+            let key = name.map { "the key \($0)" } ?? "a key"
+            let command = ["tribe queues keys", shellWord(queue), name.map(shellWord)].compactMap(\.self)
+            return Issue(
+                "\(key) of the queue \(queue) has started no job for \(Int(seconds / 60)) minutes", rule: "jobs-late",
+                subject: queue,
+                remedy: "running jobs fill its concurrency. `\(command.joined(separator: " "))` shows its numbers")
+        }
     }
 
     private static func cluster(_ figures: ClusterFigures) -> Check {

@@ -57,6 +57,7 @@ package enum MetricName {
     package static let jobsPartitionsWithoutQuorum = "tribe_jobs_partitions_without_quorum"
     package static let jobsPaused = "tribe_jobs_paused"
     package static let jobsSequenceStuck = "tribe_jobs_sequence_stuck"
+    package static let jobsStalledKeySeconds = "tribe_jobs_stalled_key_seconds"
     package static let jobsWaitingWorkers = "tribe_jobs_waiting_workers"
     package static let jobsWaits = "tribe_jobs_waits_total"
     package static let memberRecentRestarts = "tribe_member_recent_restarts"

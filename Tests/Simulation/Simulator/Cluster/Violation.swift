@@ -96,6 +96,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case waitsEndOnce = "a wait ends once"
     case exactJoins = "a join ends exactly when all children have finished"
     case sequenceOrder = "the jobs of a sequence run in their order"
+    case keyLimits = "a key keeps to its rate and its pause"
     case notExpired = "no job starts after its deadline"
     case newestPayload = "the last debounced payload runs"
     case busyWorkers = "no worker waits beside a job that it could take"

@@ -83,7 +83,10 @@ extension JobDatabase {
     func digest() throws -> UInt64 {
         var digest: UInt64 = 0
         let present = try database.prepare("SELECT name FROM sqlite_schema").all { $0.text(0) }
-        let tables = ["queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks", "steps"]
+        let tables = [
+            "queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks", "steps",
+            "overrides", "waiting",
+        ]
         for source in ["entry, last_job FROM meta"] + tables.filter(present.contains).map({ "* FROM \($0)" }) {
             let select = try database.prepare("SELECT \(source)")
             _ = try select.all { row in

@@ -60,6 +60,7 @@ final class JobWatch {
     private var outcomes: [JobID: [String: JobStep]] = [:]
     private var families = FamilyWatch()
     private var sequences = SequenceWatch()
+    private var keys = KeyWatch()
     private var rewinds: [LogIndex] = []
     /// The highest term of a history that a restore has undone. Nil: there was no restore.
     private var lostTerm: Term?
@@ -79,6 +80,7 @@ final class JobWatch {
         switch Int.random(in: 0..<10, using: &random) {
         case 0..<4 where world.now.milliseconds < enqueuesUntil: enqueue(world)
         case 0..<8: begin(Self.lease(of: "q"), world)
+        case 8 where world.now.milliseconds >= enqueuesUntil: begin(KeyWatch.change(isPaused: false, 3), world)
         default: begin(nil, world)
         }
         world.schedule(at: world.now.after(milliseconds: .random(in: 0...800, using: &random))) { self.goOn($0) }
@@ -138,6 +140,8 @@ final class JobWatch {
         }
         if serial % 5 == 0 { begin(FamilyWatch.opening(serial), world) }
         if serial % 11 == 0 { begin(SequenceWatch.opening(serial), world) }
+        if serial % 13 == 0 { begin(KeyWatch.opening(serial), world) }
+        if serial % 9 == 0 { begin(KeyWatch.change(isPaused: serial % 2 == 0, serial), world) }
     }
 
     private func begin(_ command: JobCommand, after time: UInt64, _ world: JobWorld) {
@@ -194,6 +198,12 @@ final class JobWatch {
         case (_, .leased(let jobs)):
             for job in jobs where job.type == "parent" { work(FamilyWatch.spawn(job), world) }
             for job in jobs where job.type != "parent" {
+                if job.type == KeyWatch.type, job.attempt == 1, job.payload[2] == 0 {
+                    // It returns to its place.
+                    let failure = Settlement.Outcome.fail(JobError(), retryIn: 100, isFinal: false)
+                    work(.settle([Settlement(id: job.id, token: job.token, outcome: failure)]), world)
+                    continue
+                }
                 let save = StepRequest(id: job.id, name: "charge", .save(job.token, result: serial.littleEndianBytes))
                 work(job.payload[0] % 5 == 0 ? .step(save) : Self.completion(of: job.id, job.token), world)
             }
@@ -264,7 +274,9 @@ final class JobWatch {
                 if term >= leader.term { leader = (machine.index, term) }
                 onElection?(machine.index, world)
             case .applied(let position, let answer): applied(position, answer, name, world)
-            case .rewinds(let index): rewinds.append(index)
+            case .rewinds(let index):
+                rewinds.append(index)
+                keys.forgetStarts()
             case .reached(let position, _, _) where lostTerm.map { position.term <= $0 } == true: break
             case .reached(let position, let time, let digest):
                 let index = position.index
@@ -292,6 +304,7 @@ final class JobWatch {
         if let known = answers.updateValue((position.term, answer), forKey: position.index) {
             return check(known == (position.term, answer), .oneHistory, world, "\(name) differs at \(position)")
         }
+        keys.note(answer)
         guard case .leased(let leased) = answer else { return }
         for job in leased {
             check(!completed.contains(job.id), .settledStays, world, "job \(job.id) is delivered again")
@@ -302,7 +315,11 @@ final class JobWatch {
             check(isInTime, .notExpired, world, "job \(job.id) has a lease until \(job.expiresAt)")
             let twin = jobs.updateValue(job.id, forKey: job.payload) ?? job.id
             check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
-            tokens[job.id] = job.token
+            // A repeated request gets its jobs again, and after a restore the watch has not seen the earlier changes.
+            if tokens.updateValue(job.token, forKey: job.id) != job.token, lostTerm == nil {
+                let objection = keys.objection(toLeaseOf: job, at: job.expiresAt - Self.leaseTime)
+                check(objection == nil, .keyLimits, world, "job \(job.id) \(objection ?? "")")
+            }
             check(families.noteLease(of: job), .exactJoins, world, "job \(job.id) runs after its parent's join")
             // After a restore, the watch has not seen the earlier jobs run.
             let isInTurn = sequences.noteLease(of: job) || lostTerm != nil

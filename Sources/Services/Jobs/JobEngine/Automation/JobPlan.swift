@@ -10,6 +10,8 @@ package struct JobPlan: Hashable, Sendable {
     package var message: PushMessage?
 
     package init() {}
+
+    var hasCosts: Bool { (limit?.cost ?? 1) != 1 || followUps.contains(where: \.job.hasCost) }
 }
 
 /// How many leases a queue or a key may have. Nil means no limit.
@@ -38,10 +40,13 @@ package struct JobRate: Hashable, Sendable {
 package struct KeyLimit: Hashable, Sendable {
     package var key: String
     package var limit: JobLimit
+    /// What each start of this job spends of the key's rate (job rule: costs). Any other than 1 needs version 13.
+    package var cost: Int
 
-    package init(key: String, _ limit: JobLimit) {
+    package init(key: String, _ limit: JobLimit, cost: Int = 1) {
         self.key = key
         self.limit = limit
+        self.cost = cost
     }
 
     /// Begins the keys that Tribe gives to jobs of the same work, so that they run one at a time

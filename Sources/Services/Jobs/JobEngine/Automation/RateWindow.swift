@@ -24,6 +24,7 @@ struct RateWindow: Hashable, Sendable {
 
     mutating func add(_ count: Int, of rate: JobRate, at time: WallTime) {
         prune(at: time)
+        guard count > 0 else { return }
         let step = rate.count > Self.steps ? rate.per / UInt64(Self.steps) + .milliseconds(1) : .milliseconds(1)
         // Always rounded up, because `time` is cut to the millisecond.
         let end = (time + rate.per).next(onGrid: step)
@@ -34,11 +35,34 @@ struct RateWindow: Hashable, Sendable {
         }
     }
 
-    /// Takes back a lease of that time. The window may have forgotten it, if the rate has changed since.
-    mutating func refund(leaseAt start: WallTime, of rate: JobRate) {
+    /// Takes back the cost of a lease of that time. The window may have forgotten it, if the rate has changed since.
+    mutating func refund(_ cost: Int, leasedAt start: WallTime, of rate: JobRate) {
         guard let index = grants.firstIndex(where: { $0.end > start + rate.per }) else { return }
-        grants[index].count -= 1
+        grants[index].count -= cost
         if grants[index].count <= 0 { grants.remove(at: index) }
+    }
+
+    /// Keeps the leases counting when the period changes, as if they had begun under the new one.
+    mutating func convert(from old: JobRate?, to new: JobRate?, at time: WallTime) {
+        guard let old, let new else {
+            grants = []
+            return
+        }
+        guard old.per != new.per else { return }
+        prune(at: time)
+        grants = grants.map { Grant(end: min($0.end - old.per, time) + new.per, count: $0.count) }
+        prune(at: time)
+    }
+
+    /// When a job of this cost can start, if nothing else starts first. Nil if it can start now.
+    func time(toCover cost: Int, of rate: JobRate, at time: WallTime) -> WallTime? {
+        var excess = used(at: time) + min(max(cost, 1), rate.count) - rate.count
+        var end: WallTime?
+        for grant in grants where grant.end > time && excess > 0 {
+            excess -= grant.count
+            end = grant.end
+        }
+        return end
     }
 
     var bytes: [UInt8] {

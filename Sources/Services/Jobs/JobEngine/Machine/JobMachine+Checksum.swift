@@ -19,6 +19,7 @@ extension JobMachine {
                 writer.append(UInt64(truncatingIfNeeded: count))
             }
             automation.rules[row.id]?.write(to: &writer)
+            if let overrides = automation.keys.overrides { writer.append(count: try overrides.count(in: row.id)) }
         }
 
         if machineVersion >= .automation {
@@ -44,6 +45,7 @@ extension JobMachine {
         if let last = ids.last {
             try families.writeRows(from: first.rawValue, through: last, to: &writer)
             try automation.keys.turns?.writeRows(from: first.rawValue, through: last, to: &writer)
+            try automation.keys.places?.writeRows(from: first.rawValue, through: last, to: &writer)
             try sequences?.writeRows(from: first.rawValue, through: last, to: &writer)
         }
         let next = ids.count == Self.checksumRows ? JobID(rawValue: ids[ids.count - 1] &+ 1) : .lowest

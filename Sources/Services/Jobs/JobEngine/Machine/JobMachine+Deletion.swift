@@ -45,6 +45,7 @@ extension JobMachine {
             try holds.reconcile()
             try PurgeList.remove(of: queue.id, in: database)
         }
+        try automation.keys.overrides?.removeAll(in: queue.id)
         automation.keys.forgetWake()
         // The indexes of all later queues change.
         queues = try QueueTable(database)

@@ -44,7 +44,7 @@ extension JobMachine {
         var token: JobToken?
         private(set) var jobs: [LeasedJob] = []
         private var bytes = 0
-        /// Ready jobs that were cancelled or put off in place of a lease, since version 10.
+        /// Ready jobs that were cancelled, put off or held again in place of a lease, since version 10.
         var setAsideCount = 0
         /// When the worker's suspect started, and nil within if it runs none. Looked up on first use.
         var suspectSince: WallTime??
@@ -127,12 +127,23 @@ extension JobMachine {
         var job = try namedJob(id)
         // It has passed an earlier candidate, or the request lists its type twice.
         guard job.state == .ready, try !mustWait(job, &grant) else { return }
+        guard job.extras.contains(.limit) else { return try lease(&job, &grant) }
         if var other = try passer(of: job, types: types), try !mustWait(other, &grant) {
             try automation.keys.turns?.giveFirstTurn(to: job)
-            try lease(&other, &grant)
+            try leaseEarliest(beside: &other, types, &grant)
             guard grant.hasRoom, try !mustWait(job, &grant) else { return }
         }
-        try lease(&job, &grant)
+        try leaseEarliest(beside: &job, types, &grant)
+    }
+
+    /// The turn belongs to the job's key, which uses it for its job with the earliest place.
+    private func leaseEarliest(beside job: inout JobRow, _ types: [String], _ grant: inout Grant) throws(DatabaseError)
+    {
+        guard var earlier = try predecessor(of: job, types: types), try !mustWait(earlier.job, &grant) else {
+            return try lease(&job, &grant)
+        }
+        try automation.keys.places?.giveTurn(earlier.turn, to: job)
+        try lease(&earlier.job, &grant)
     }
 
     /// Whether the job is a suspect, and the worker runs another (job rule: poison jobs).
@@ -160,8 +171,8 @@ extension JobMachine {
         guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job, part: "The payload") }
         if job.extras.contains(.steps), try hasDamagedSteps(id) { return try buryDamaged(&job, part: "A step") }
         guard try takeSlot(for: job) else {
-            try move(&job, to: .held, at: job.stateAt)
-            return try tables.update(job)
+            if machineVersion >= .overrides { grant.setAsideCount += 1 }
+            return try demote(&job)
         }
 
         job.token = token
@@ -220,10 +231,13 @@ extension JobMachine {
             if job.extras.contains(.ownTimeout) { leased.terms.timeout = job.head.timeout }
             if job.extras.contains(.limit), case let key = try automation.keys.key(of: job).name {
                 leased.terms.limitKey = KeyLimit.isSerial(key) ? nil : key
+                leased.terms.takesRefund = machineVersion >= .overrides
             }
         }
 
-        guard let rules = automation.rules[job.queue], rules.isPushed else { return leased }
+        guard let rules = automation.rules[job.queue] else { return leased }
+        if rules.limit.rate != nil, machineVersion >= .overrides { leased.terms.takesRefund = true }
+        guard rules.isPushed else { return leased }
         let plan = try automation.plan(of: job)
         let destination: PushOrder.Destination =
             plan?.message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none

@@ -3,6 +3,7 @@ import Reactor
 extension JobMachine {
     /// Answers a query from the current tables, including changes that are staged but not yet committed.
     func answer(_ query: JobQuery) throws(DatabaseError) -> JobAnswer {
+        if machineVersion < .overrides, query.needsFinish { return .refused(.upgradePending) }
         switch query {
         case .job(let id): return try details(of: id)
         case .list(let filter, let position, let limit):
@@ -19,6 +20,7 @@ extension JobMachine {
         case .schedules(let filter): return .schedules(try automation.schedules.page(filter))
         case .timings(let revision): return .timings(try automation.schedules.timings(after: revision))
         case .key(let key, let queue): return try figures(of: key, in: queue)
+        case .keys(let asked): return try answer(asked)
         case .search(let asked): return try search(asked)
         case .runTimes(let queue): return try runTimes(in: queue)
         case .durable(let call): return try perform(call)
@@ -48,6 +50,7 @@ extension JobMachine {
             figures.oldestReadyAt = min(since, figures.oldestReadyAt ?? .never)
         }
         try addSequenceFigures(of: row, to: &figures)
+        try addKeyFigures(of: row, to: &figures)
         return figures
     }
 
@@ -57,7 +60,10 @@ extension JobMachine {
         let counts = row.counts.map(\.self)
         var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: counts)
         figures.isPaused = row.isPaused
-        if row[.ready] > 0 { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
+        if row[.ready] > 0 {
+            figures.oldestReadyAt = try automation.keys.lists?.oldestReady(in: row.id)
+            if figures.oldestReadyAt == nil { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
+        }
         if row[.dead] > 0 {
             figures.deadRecently = try tables.count(
                 .dead, in: row.id, since: time - JobLimits.recentTime, max: JobLimits.rowsPerPageMax)
@@ -110,7 +116,8 @@ extension JobMachine {
         let positions = try positions(filter, after: position, max: rowsMax)
         var jobs: [JobSummary] = []
         for position in positions {
-            let summary = try summary(of: try namedJob(position.id))
+            var summary = try summary(of: try namedJob(position.id))
+            if filter.key != nil { summary.keyRank = position.rank }
             if filter.admits(summary) { jobs.append(summary) }
             if jobs.count == limit { return .jobs(jobs, next: position) }
         }
@@ -120,6 +127,11 @@ extension JobMachine {
     func positions(
         _ filter: JobFilter, after position: JobPosition?, max: Int
     ) throws(DatabaseError) -> [JobPosition] {
+        if let name = filter.key {
+            guard let queueIndex = filter.queue.flatMap(queues.index) else { return [] }
+            let key = KeyTable.Key(queue: queues.rows[queueIndex].id, name: name)
+            return try automation.keys.lists?.jobs(max, of: key, in: filter.state, after: position) ?? []
+        }
         if let name = filter.sequence {
             guard let queueIndex = filter.queue.flatMap(queues.index) else { return [] }
             let key = SequenceTable.Key(queue: queues.rows[queueIndex].id, name: name)
@@ -168,7 +180,9 @@ extension JobMachine {
 extension JobFilter {
     /// Whether the matching jobs form one contiguous range of an index in each queue.
     var isOneRange: Bool {
-        tag == nil && sequence == nil && type == indexedType && (state == nil ? queue == nil : from == nil && to == nil)
+        guard key == nil else { return tag == nil && type == nil && from == nil && to == nil }
+        return tag == nil && sequence == nil && type == indexedType
+            && (state == nil ? queue == nil : from == nil && to == nil)
     }
 
     /// The type, if `jobs_by_type` covers the state.

@@ -29,7 +29,10 @@ extension JobMachine {
         case .complete(let result): return try complete(&job, result)
         case .fail(let error, let retryIn, let isFinal): return try fail(&job, error, retryIn, isFinal)
         case .extend(let lease, let progress): return try extend(&job, lease, progress)
-        case .release(let delay, let reason): return try release(&job, delay, reason)
+        case .release(let delay, let reason, let refunds):
+            // A run that has saved a step has done work, whatever its worker says.
+            if refunds, machineVersion >= .overrides, try !keepsPlace(job) { try refundLease(of: job) }
+            return try release(&job, delay, reason)
         case .postpone(let error, let wait):
             return try fail(&job, error, max(wait, job.head.wait(after: job.attempt, of: job.id)), false)
         case .giveBack: return try giveBack(&job)
@@ -156,8 +159,12 @@ extension JobMachine {
         if try expire(&job, ifLateAt: start) { return .done(job.state, expiresAt: nil) }
         if start > time {
             try move(&job, to: turns(of: job.queue).parkedState, at: start)
+        } else if try keepsPlace(job) {
+            try makeReady(&job, at: JobRank.front)
         } else {
-            try makeReady(&job, at: try keepsPlace(job) ? JobRank.front : time)
+            // With its old place, a job that is always released would block its key.
+            if job.extras.contains(.limit) { try automation.keys.places?.giveUpPlace(of: job) }
+            try makeReady(&job, at: time)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)

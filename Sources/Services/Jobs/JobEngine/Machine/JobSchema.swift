@@ -137,6 +137,34 @@ enum JobSchema {
         UPDATE schedules SET stored = max(created, last);
         UPDATE limits SET wake = 0 WHERE key BETWEEN 'tribe:serial:' AND 'tribe:serial:~';
         """,
+        // The next ticks check every key, which fills the other new columns of `limits`.
+        """
+        CREATE TABLE overrides (
+            queue INTEGER NOT NULL, key TEXT NOT NULL, checksum INTEGER NOT NULL, settings BLOB NOT NULL,
+            PRIMARY KEY (queue, key)) WITHOUT ROWID;
+        ALTER TABLE limits ADD COLUMN held_since INTEGER;
+        ALTER TABLE limits ADD COLUMN stalled_since INTEGER;
+        ALTER TABLE limits ADD COLUMN started INTEGER NOT NULL DEFAULT 0;
+        ALTER TABLE limits ADD COLUMN resumed INTEGER NOT NULL DEFAULT 0;
+        ALTER TABLE limits ADD COLUMN paused INTEGER NOT NULL DEFAULT 0;
+        UPDATE limits SET wake = 0, started = (SELECT time FROM meta);
+        CREATE INDEX limits_by_wait ON limits (queue, paused, held_since) WHERE held_since IS NOT NULL;
+        CREATE INDEX limits_by_stall ON limits (queue, stalled_since) WHERE stalled_since IS NOT NULL;
+        ALTER TABLE keyed ADD COLUMN place INTEGER;
+        ALTER TABLE keyed ADD COLUMN since INTEGER;
+        ALTER TABLE keyed ADD COLUMN cost INTEGER NOT NULL DEFAULT 1;
+        UPDATE keyed SET place = nullif(rank & 0xFFFFFFFFFFFF, 0),
+            since = iif(state = 2 AND rank != 0, rank & 0xFFFFFFFFFFFF, (SELECT time FROM meta)) WHERE state IN (1, 2);
+        CREATE INDEX keyed_by_wait ON keyed (queue, key, since) WHERE state = 2;
+        CREATE INDEX keyed_by_cost ON keyed (queue, key, cost, state) WHERE state = 1 AND cost != 1;
+        CREATE TABLE waiting (
+            queue INTEGER NOT NULL, key TEXT NOT NULL, count INTEGER NOT NULL, PRIMARY KEY (queue, key)) WITHOUT ROWID;
+        INSERT INTO waiting
+            SELECT queue, key, count(*) - 1 FROM sequences WHERE cause != 3 GROUP BY queue, key HAVING count(*) > 1;
+        INSERT INTO waiting SELECT queue, '', sum(count) FROM (
+            SELECT queue, count FROM waiting
+            UNION ALL SELECT queue, 1 FROM sequences WHERE cause = 3 AND since IS NOT NULL) GROUP BY queue;
+        """,
     ]
 
     /// Every open file has at least the tables of this version (`JobFileUpgrade`).

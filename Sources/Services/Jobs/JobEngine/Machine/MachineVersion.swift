@@ -24,8 +24,10 @@ package enum MachineVersion: Int, Comparable, CaseIterable, Sendable {
     /// Adds rules for jobs that wait in line (job rules: implicit sequences, cancellation holds, purges, coalesced
     /// ticks).
     case gates
+    /// Adds rules for limit keys (job rules: overrides, places, costs, refunds, stalled keys).
+    case overrides
 
-    package static let latest = gates
+    package static let latest = overrides
 
     package static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
 }

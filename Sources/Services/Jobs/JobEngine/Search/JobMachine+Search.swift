@@ -13,7 +13,8 @@ extension JobMachine {
         var bytesRead = 0
         for position in positions {
             let job = try namedJob(position.id)
-            let summary = try summary(of: job)
+            var summary = try summary(of: job)
+            if filter.key != nil { summary.keyRank = position.rank }
             guard filter.admits(summary) else { continue }
             if try contains(job, text, &bytesRead) {
                 found.append(FoundJob(summary, lastError: try lastError(of: job, &bytesRead)))

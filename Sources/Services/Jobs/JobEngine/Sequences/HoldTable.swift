@@ -72,6 +72,12 @@ final class HoldTable {
         isEmpty ? nil : try selectByKey.bind(key).first { JobID(rawValue: $0.uint(0)) }
     }
 
+    func hasAny(in queue: QueueID) throws(DatabaseError) -> Bool {
+        guard !isEmpty else { return false }
+        let select = try database.prepare("SELECT 1 FROM holds INDEXED BY holds_by_key WHERE queue = ? LIMIT 1")
+        return try select.bind(queue.rawValue).first { _ in true } ?? false
+    }
+
     /// - Parameter areRunning: asks for the holds that end like a lease, or else for the others.
     func due(_ max: Int, at time: WallTime, areRunning: Bool) throws(DatabaseError) -> [Row] {
         isEmpty ? [] : try selectDue.bind(areRunning ? 1 : 0).bind(time).bind(max).all { Row($0) }

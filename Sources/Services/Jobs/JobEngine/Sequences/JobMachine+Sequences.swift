@@ -77,7 +77,7 @@ extension JobMachine {
         job.extras.subtract([.behind, .delayed])
         if let limit = try automation.plan(of: job)?.limit {
             job.extras.insert(.limit)
-            try automation.keys.add(job, limit)
+            try automation.keys.add(job, limit, at: time)
         }
         if isDue {
             try makeReady(&job, at: machineVersion >= .gates ? min(job.stateAt, time) : time)
@@ -115,13 +115,34 @@ extension JobMachine {
     func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseError) {
         guard let sequences, queue[.held] > 0 || queue[.dead] > 0 else { return }
         func since(_ cause: SequenceTable.Cause) throws(DatabaseError) -> WallTime? {
-            try sequences.oldest(1, in: queue.id, for: cause).first.map { WallTime(milliseconds: $0.rank) }
+            guard machineVersion < .overrides || cause == .dead else {
+                return try oldestUnpaused(in: queue.id, for: cause, sequences)
+            }
+            return try sequences.oldest(1, in: queue.id, for: cause).first.map { WallTime(milliseconds: $0.rank) }
         }
         // A first job could not run during a pause.
         let unfinished = try since(.unfinished).map { max($0, resumedAt[queue.name] ?? .zero) }
         figures.oldestSequenceAt = [unfinished, try since(.dead)].compactMap(\.self).min()
         figures.oldestReadyAt = [figures.oldestReadyAt, try since(.implicit)].compactMap(\.self).min()
         figures.blockedSequences = try sequences.blockedCount(in: queue.id, max: JobLimits.rowsPerPageMax)
+    }
+
+    /// The start of the longest wait, without the time for which the key of a sequence's first job was paused. It looks
+    /// at the thousand oldest waits at most.
+    private func oldestUnpaused(
+        in queue: QueueID, for cause: SequenceTable.Cause, _ sequences: SequenceTable
+    ) throws(DatabaseError) -> WallTime? {
+        var oldest: WallTime?
+        for position in try sequences.oldest(JobLimits.rowsPerPageMax, in: queue, for: cause) {
+            let since = WallTime(milliseconds: position.rank)
+            guard since < oldest ?? .never else { break }
+            var first = try namedJob(position.id)
+            if cause == .implicit, let key = first.sequenceKey, let id = try sequences.jobs(1, of: key).first?.id {
+                first = try namedJob(id)
+            }
+            if let unpaused = try unpausedSince(first) { oldest = min(max(since, unpaused), oldest ?? .never) }
+        }
+        return oldest
     }
 
     func sequenceOverview(of name: String) throws(DatabaseError) -> JobAnswer {
@@ -139,7 +160,7 @@ extension JobMachine {
                 let first = FoundJob(try summary(of: job), lastError: try lastError(of: job, &bytesRead))
                 let since = WallTime(milliseconds: position.rank)
                 overview.oldest.append(
-                    WaitingSequence(first: first, waiting: try sequences.count(of: key) - 1, since: since))
+                    WaitingSequence(first: first, waiting: try sequences.waitingCount(of: key), since: since))
             }
         }
         return .sequences(overview)

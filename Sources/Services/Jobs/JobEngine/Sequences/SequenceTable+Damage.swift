@@ -7,7 +7,7 @@ extension SequenceTable {
 
     /// Whether just the listed jobs have rows, and no sequence begins with a job that nothing would let in.
     func isSound() throws(DatabaseError) -> Bool {
-        guard try holds?.isSound() != false else { return false }
+        guard try holds?.isSound() != false, try waitingCounts?.isSound(in: database) != false else { return false }
         let held = holds == nil ? "" : "UNION ALL SELECT 1 FROM holds WHERE queue = own.queue AND key = own.key"
         let errors = try database.prepare(
             """

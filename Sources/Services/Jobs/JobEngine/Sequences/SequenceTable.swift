@@ -25,10 +25,12 @@ final class SequenceTable {
 
     let database: Database
     let holds: HoldTable?
+    let waitingCounts: WaitingCounts?
     private let insert: Statement
     private let replace: Statement
     private let delete: Statement
     private let selectPlace: Statement
+    private let selectIsBehind: Statement
     private let selectLastPlace: Statement
     private let selectJobs: Statement
     private let countJobs: Statement
@@ -46,6 +48,7 @@ final class SequenceTable {
         guard try JobSchema.machineVersion(of: database) >= .safeDefaults else { return nil }
         self.database = database
         holds = try HoldTable(database)
+        waitingCounts = try WaitingCounts(database)
         let ofKey = "FROM sequences INDEXED BY sequences_by_place WHERE queue = ? AND key = ?"
         let waiting = "FROM sequences INDEXED BY sequences_by_wait WHERE queue = ? AND since IS NOT NULL"
         insert = try database.prepare("INSERT INTO sequences VALUES (?, ?, ?, ?, 0, NULL)")
@@ -53,6 +56,8 @@ final class SequenceTable {
             "INSERT OR REPLACE INTO sequences VALUES (?, ?, ?, ?, \(Cause.implicit.rawValue), ?)")
         delete = try database.prepare("DELETE FROM sequences WHERE job = ?")
         selectPlace = try database.prepare("SELECT place FROM sequences WHERE job = ?")
+        selectIsBehind = try database.prepare(
+            "SELECT since IS NOT NULL FROM sequences WHERE job = ? AND cause = \(Cause.implicit.rawValue)")
         selectLastPlace = try database.prepare("SELECT place, job \(ofKey) ORDER BY place DESC, job DESC LIMIT 1")
         selectJobs = try database.prepare("SELECT place, job \(ofKey) AND place > ? ORDER BY place, job LIMIT ?")
         countJobs = try database.prepare("SELECT count(*) \(ofKey)")
@@ -80,12 +85,16 @@ final class SequenceTable {
         let last = try selectLastPlace.bind(key).first { $0.uint(0) } ?? 0
         guard last < StoredNumber.counts.upperBound else { throw StoredNumber.impossible(in: "the table sequences") }
         try insert.bind(id.rawValue).bind(key).bind(last + 1).run()
+        if last > 0 { try waitingCounts?.add(1, to: key) }
         touched.add(key)
     }
 
     /// Writes the row of a job in an implicit sequence, which follows from the job's own.
     func place(implicit job: JobRow, in key: Key) throws(DatabaseError) {
         let isBehind = job.extras.contains(.behind)
+        if let waitingCounts, try self.isBehind(implicit: job.id) ?? false != isBehind {
+            try waitingCounts.addToTotal(isBehind ? 1 : -1, in: key.queue)
+        }
         replace.bind(job.id.rawValue).bind(key).bind(isBehind ? job.id.rawValue : Self.admittedPlace)
         try replace.bind(isBehind ? job.stateAt : nil).run()
     }
@@ -100,6 +109,13 @@ final class SequenceTable {
     }
 
     func remove(_ id: JobID, from key: Key) throws(DatabaseError) {
+        if let waitingCounts {
+            if let isBehind = try isBehind(implicit: id) {
+                if isBehind { try waitingCounts.addToTotal(-1, in: key.queue) }
+            } else if try waitingCounts.count(of: key) > 0 {
+                try waitingCounts.add(-1, to: key)
+            }
+        }
         try delete.bind(id.rawValue).run()
         touched.add(key)
     }
@@ -132,7 +148,16 @@ final class SequenceTable {
         try selectLastPlace.bind(key).first { JobID(rawValue: $0.uint(1)) }
     }
 
-    func count(of key: Key) throws(DatabaseError) -> Int { try countJobs.bind(key).first { $0.int(0) } ?? 0 }
+    /// Nil unless the job has a row in an implicit sequence.
+    private func isBehind(implicit id: JobID) throws(DatabaseError) -> Bool? {
+        try selectIsBehind.bind(id.rawValue).first { $0.int(0) == 1 }
+    }
+
+    /// The jobs behind the first one of a caller's sequence.
+    func waitingCount(of key: Key) throws(DatabaseError) -> Int {
+        if let waitingCounts { return try waitingCounts.count(of: key) }
+        return try countJobs.bind(key).first { $0.int(0) - 1 } ?? 0
+    }
 
     /// The first jobs of the sequences that have waited longest. The rank of each position is since when.
     func oldest(_ max: Int, in queue: QueueID, for cause: Cause) throws(DatabaseError) -> [JobPosition] {
@@ -145,7 +170,8 @@ final class SequenceTable {
 
     /// The jobs that wait behind another, in implicit sequences too.
     func waitingCount(in queue: QueueID) throws(DatabaseError) -> Int {
-        try countWaiting.bind(queue.rawValue).bind(queue.rawValue).first { $0.int(0) } ?? 0
+        if let waitingCounts { return try waitingCounts.total(in: queue) }
+        return try countWaiting.bind(queue.rawValue).bind(queue.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// Writes the rows of a range of jobs, for the comparison of copies.

@@ -91,6 +91,7 @@ struct UnreadableRows {
     private(set) var rules: [QueueID] = []
     private(set) var schedules: [UInt64] = []
     private(set) var plans: [JobID] = []
+    private(set) var overrides: [(queue: QueueID, key: [UInt8])] = []
 
     init(in database: Database) throws(DatabaseError) {
         hasMeta = try JobMachine.LastEntry(in: database) == nil
@@ -100,6 +101,7 @@ struct UnreadableRows {
         rules = try RuleTable.unreadable(in: database)
         schedules = try ScheduleTable.unreadable(in: database)
         plans = try AutomationTables.unreadablePlans(in: database)
+        overrides = try OverrideTable.unreadable(in: database)
     }
 
     /// The names of the tables that have such rows.
@@ -107,6 +109,7 @@ struct UnreadableRows {
         let counts = [
             ("meta", hasMeta ? 1 : 0), ("queues", queues.count), ("jobs", jobs.count), ("rules", rules.count),
             ("schedules", schedules.count), ("plans", plans.count), ("keys", answers.count),
+            ("overrides", overrides.count),
         ]
         return counts.filter { $0.1 > 0 }.map(\.0)
     }

@@ -17,12 +17,14 @@ extension JobSalvage {
         try new.execute("DELETE FROM rules WHERE id NOT IN (SELECT id FROM queues)")
         if try Self.number("changes()", in: new) > 0 { partialTables.insert("rules") }
         let isRulesTablePartial = partialTables.contains("rules")
+        let isOverridesTablePartial = partialTables.contains("overrides")
         let unreadable = try UnreadableRows(in: new)
         partialTables.formUnion(unreadable.tables)
         let copied = try Self.number("count(*) FROM jobs", in: new)
         try remove(unreadable, from: copy.machine)
         if try copy.machine.families.repair(copy.machine.tables) { partialTables.insert("families") }
         try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
+        try pauseQueues(withoutOverrides: isOverridesTablePartial ? nil : unreadable.overrides.map(\.queue), in: new)
         try copy.machine.sequences?.repair(copy.machine.tables, copy.machine.automation)
         try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
 
@@ -56,6 +58,7 @@ extension JobSalvage {
         let introduced: [(MachineVersion, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
             (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits", "forgotten"]),
+            (.overrides, ["overrides"]),
         ]
         let version = try JobSchema.evidentVersion(of: old)
         let tables =
@@ -64,6 +67,7 @@ extension JobSalvage {
 
         let keys = [
             "attempts": "job", "tags": "hash", "keys": "queue", "steps": "job", "holds": "job", "forgotten": "job",
+            "overrides": "queue",
         ]
         for table in tables
         where try !SalvagedRows.copy(table, key: keys[table] ?? "rowid", from: old, to: machine.database) {
@@ -111,6 +115,10 @@ extension JobSalvage {
             let delete = "DELETE FROM keys WHERE CAST(queue AS INTEGER) = ? AND CAST(key AS BLOB) = ? AND kind != 0"
             try new.prepare(delete).bind(queue.rawValue).bind(key).run()
         }
+        for (queue, key) in rows.overrides {
+            let delete = "DELETE FROM overrides WHERE CAST(queue AS INTEGER) = ? AND CAST(key AS BLOB) = ?"
+            try new.prepare(delete).bind(queue.rawValue).bind(key).run()
+        }
     }
 
     /// A queue without its rules would ignore its limits and its order.
@@ -120,9 +128,31 @@ extension JobSalvage {
         let select = try new.prepare("SELECT id, name FROM queues WHERE id NOT IN (SELECT id FROM rules) ORDER BY id")
         for (id, name) in try select.all({ ($0.int(0), $0.text(1)) })
         where lost?.contains(QueueID(rawValue: id)) ?? true {
-            try new.prepare("UPDATE queues SET paused = 1 WHERE id = ?").bind(id).run()
-            pausedQueues.append(name)
+            try pause(id, name, in: new)
         }
+    }
+
+    /// A key without its override would run although it was paused, or beyond its numbers.
+    ///
+    /// - Parameter lost: the queues of the rows that were left out, or nil if they may be any that use keys.
+    private mutating func pauseQueues(withoutOverrides lost: [QueueID]?, in new: Database) throws(DatabaseError) {
+        guard lost?.isEmpty != true else { return }
+        let select = try new.prepare(
+            """
+            SELECT id, name, id IN (SELECT queue FROM overrides UNION SELECT queue FROM jobs JOIN plans USING (id))
+            FROM queues ORDER BY id
+            """)
+        let queues = try select.all { (id: $0.int(0), name: $0.text(1), usesKeys: $0.int(2) == 1) }
+        // The damage may be in the row's own number of its queue.
+        let known = lost.flatMap { lost in Set(lost.map(\.rawValue)).isSubset(of: queues.map(\.id)) ? lost : nil }
+        for queue in queues where known?.contains(QueueID(rawValue: queue.id)) ?? queue.usesKeys {
+            try pause(queue.id, queue.name, in: new)
+        }
+    }
+
+    private mutating func pause(_ id: Int, _ name: String, in new: Database) throws(DatabaseError) {
+        try new.prepare("UPDATE queues SET paused = 1 WHERE id = ?").bind(id).run()
+        if !pausedQueues.contains(name) { pausedQueues.append(name) }
     }
 
     /// A job whose debounce key is lost would look superseded, and be cancelled.
@@ -178,7 +208,7 @@ extension JobSalvage {
         let limited = try new.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
         for id in try limited.bind(Int(JobRow.Extras.limit.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
             guard let job = try tables.job(id), let limit = try automation.plan(of: job)?.limit else { continue }
-            try automation.keys.add(job, limit)
+            try automation.keys.add(job, limit, at: job.startedAt)
         }
         try automation.keys.reset(in: new)
     }

@@ -64,7 +64,7 @@ package struct JobSalvage: Sendable {
     package var notes: [String] {
         partialTables.sorted().map { "job partition \(partition.rawValue): the table \($0) was read only in part" }
             + pausedQueues.map {
-                "the queue \($0) is paused, since it may have lost its rules: check them, and resume it"
+                "the queue \($0) is paused, since it may have lost its rules or overrides: check them, and resume it"
             }
             + rescueQueues.map { "a queue has lost its name: its jobs are now in \($0)" }
             + name(goneJobs, as: "are gone") + name(damage.payloads + damage.steps, as: "will die without running")

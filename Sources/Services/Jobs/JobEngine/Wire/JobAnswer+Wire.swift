@@ -41,6 +41,9 @@ extension JobAnswer {
         case edited = 29
         /// An `EditHistory`, and then one of the four kinds of job.
         case editedJob = 30
+        case keys = 31
+        /// One of the two kinds of queues, and then what each says of its held jobs.
+        case queuesWithHeld = 32
     }
 
     package var bytes: [UInt8] {
@@ -127,6 +130,9 @@ extension JobAnswer {
             writer.append(Kind.edited.rawValue)
             writer.append(count: count)
             undo.write(to: &writer)
+        case .keys(let page):
+            writer.append(Kind.keys.rawValue)
+            page.write(to: &writer)
         case .fence(let id):
             writer.append(Kind.fence.rawValue)
             writer.append(id.rawValue)
@@ -174,10 +180,29 @@ extension JobAnswer {
     }
 
     private static func write(_ queues: [QueueFigures], to writer: inout WireWriter) {
+        let hasHeld = queues.contains { $0.hasUnpausedHeld != nil }
+        if hasHeld { writer.append(Kind.queuesWithHeld.rawValue) }
         let hasRules = queues.contains { $0.setup != nil }
         writer.append((hasRules ? Kind.queuesWithRules : .queues).rawValue)
         writer.append(list: queues) { $1.write(to: &$0) }
         for queue in queues where hasRules { writer.append(optional: queue.setup) { $1.write(to: &$0) } }
+        for queue in queues where hasHeld { writer.append(optional: queue.hasUnpausedHeld) { $0.append($1) } }
+    }
+
+    private static func readQueues(_ first: Kind, _ reader: inout WireReader) throws(WireError) -> [QueueFigures] {
+        let kind = first == .queuesWithHeld ? try reader.word() : first
+        var queues = try reader.list(max: JobLimits.queuesMax, QueueFigures.init(reading:))
+        for index in queues.indices where kind == .queuesWithRules {
+            queues[index].setup = try reader.optional(QueueSetup.init(reading:))
+        }
+        for index in queues.indices where first == .queuesWithHeld {
+            queues[index].hasUnpausedHeld = try reader.optional { reader throws(WireError) in try reader.flag() }
+        }
+
+        guard kind == .queues || queues.contains(where: { $0.setup != nil }),
+            first != .queuesWithHeld || queues.contains(where: { $0.hasUnpausedHeld != nil })
+        else { throw .invalid }
+        return queues
     }
 
     private static func write(_ details: JobDetails, to writer: inout WireWriter) {
@@ -250,13 +275,7 @@ extension JobAnswer {
         case .jobs:
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, JobSummary.init(reading:))
             self = .jobs(jobs, next: try reader.optional(JobPosition.init(reading:)))
-        case .queues, .queuesWithRules:
-            var queues = try reader.list(max: JobLimits.queuesMax, QueueFigures.init(reading:))
-            for index in queues.indices where kind == .queuesWithRules {
-                queues[index].setup = try reader.optional(QueueSetup.init(reading:))
-            }
-            guard kind == .queues || queues.contains(where: { $0.setup != nil }) else { throw .invalid }
-            self = .queues(queues)
+        case .queues, .queuesWithRules, .queuesWithHeld: self = .queues(try Self.readQueues(kind, &reader))
         case .changed: self = .changed(count: try reader.count(), hasMore: try reader.flag())
         case .refused: self = .refused(try reader.word())
         case .filePart:
@@ -279,6 +298,7 @@ extension JobAnswer {
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .sequences: self = .sequences(try SequenceOverview(reading: &reader))
         case .fence: self = .fence(try reader.jobID())
+        case .keys: self = .keys(try KeyPage(reading: &reader))
         case .durable: self = .durable(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:

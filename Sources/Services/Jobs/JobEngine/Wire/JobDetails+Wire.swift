@@ -33,14 +33,21 @@ extension LeasedJob {
 }
 
 extension LeasedJob.Terms {
+    /// These share a byte, so terms from before version 13 keep their layout.
+    private static let suspectBit: UInt8 = 1
+    private static let refundBit: UInt8 = 2
+
     func write(to writer: inout WireWriter) {
-        writer.append(isPoisonSuspect)
+        writer.append((isPoisonSuspect ? Self.suspectBit : 0) | (takesRefund ? Self.refundBit : 0))
         writer.append(optional: limitKey) { $0.append(text: $1) }
         writer.append(optional: timeout) { $0.append($1) }
     }
 
     init(reading reader: inout WireReader) throws(WireError) {
-        isPoisonSuspect = try reader.flag()
+        let bits: UInt8 = try reader.number()
+        guard bits <= Self.suspectBit | Self.refundBit else { throw .invalid }
+        isPoisonSuspect = bits & Self.suspectBit != 0
+        takesRefund = bits & Self.refundBit != 0
         limitKey = try reader.optionalText()
         timeout = try reader.optionalInterval()
     }
@@ -78,15 +85,19 @@ extension JobSummary {
     private static let standingBit: UInt8 = 0x80
     /// Likewise for `waitsFor`, which comes next.
     private static let waitBit: UInt8 = 0x40
+    /// And for `keyRank`, after that.
+    private static let keyBit: UInt8 = 0x08
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(text: queue)
         writer.append(text: type)
-        let marks = ($sequencePosition ? Self.standingBit : 0) | ($waitsFor ? Self.waitBit : 0)
+        var marks = ($sequencePosition ? Self.standingBit : 0) | ($waitsFor ? Self.waitBit : 0)
+        if keyRank != nil { marks |= Self.keyBit }
         writer.append((cause?.rawValue ?? 0) << Self.stateBits | state.rawValue | marks)
         sequencePosition?.write(to: &writer)
         waitsFor?.write(to: &writer)
+        if let keyRank { writer.append(keyRank) }
         writer.append(priority)
         writer.append(attempt)
         writer.append(attemptsMax)
@@ -100,9 +111,10 @@ extension JobSummary {
         queue = try reader.text()
         type = try reader.text()
         let marked: UInt8 = try reader.number()
-        let byte = marked & ~(Self.standingBit | Self.waitBit)
+        let byte = marked & ~(Self.standingBit | Self.waitBit | Self.keyBit)
         let sequencePosition = marked & Self.standingBit == 0 ? nil : try SequencePosition(reading: &reader)
         let waitsFor = marked & Self.waitBit == 0 ? nil : try WaitCause(reading: &reader)
+        keyRank = marked & Self.keyBit == 0 ? nil : try reader.number(UInt64.self)
         cause = CancelCause(rawValue: byte >> Self.stateBits)
         guard let state = JobState(rawValue: byte ^ ((cause?.rawValue ?? 0) << Self.stateBits)) else { throw .invalid }
         self.state = state

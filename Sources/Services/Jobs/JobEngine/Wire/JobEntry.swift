@@ -19,9 +19,9 @@ package struct JobEntry: Hashable, Sendable {
     /// content.
     private static let upgradeKinds: [MachineVersion: UInt8] = [
         .automation: 11, .summedSteps: 21, .strictTurns: 23, .strictOrder: 25, .families: 26, .fairTurns: 31,
-        .safeDefaults: 32, .gates: 36,
+        .safeDefaults: 32, .gates: 36, .overrides: 41,
     ]
-    static let kindMax: UInt8 = 40
+    static let kindMax: UInt8 = 42
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -61,6 +61,8 @@ package struct JobEntry: Hashable, Sendable {
         case manyWithPlans = 38
         case fence = 39
         case edit = 40
+        // 41 upgrades the machine to version 13.
+        case setKey = 42
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
@@ -126,6 +128,7 @@ extension JobCommand {
         case .deleteQueue: .deleteQueue
         case .fence: .fence
         case .edit: .edit
+        case .setKey: .setKey
         }
     }
 
@@ -168,6 +171,7 @@ extension JobCommand {
             writer.append(text: key)
             writer.append(closes)
         case .edit(let edit): edit.write(to: &writer)
+        case .setKey(let change): change.write(to: &writer)
         case .durable(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
         case .many(let requests):
@@ -233,6 +237,7 @@ extension JobCommand {
         case .deleteQueue: self = .deleteQueue(try reader.text())
         case .fence: self = .fence(key: try reader.text(), closes: try reader.flag())
         case .edit: self = .edit(try JobEdit(reading: &reader))
+        case .setKey: self = .setKey(try KeyChange(reading: &reader))
         case .many, .manyWithPlans:
             var requests = try reader.list(max: JobLimits.jobsPerEntryMax, EnqueueRequest.init(reading:))
             for index in requests.indices where kind == .manyWithPlans { try requests[index].readPlans(&reader) }

@@ -4,6 +4,9 @@ import Reactor
 // The fields of plans and rules, in entries, answers and tables alike.
 
 extension JobPlan {
+    /// Comes first, with the cost. Other plans begin with a flag, and keep their layout.
+    private static let costMark: UInt8 = 2
+
     package var bytes: [UInt8] {
         var writer = WireWriter(capacity: 256)
         write(to: &writer)
@@ -11,6 +14,10 @@ extension JobPlan {
     }
 
     func write(to writer: inout WireWriter) {
+        if let cost = limit?.cost, cost != 1 {
+            writer.append(Self.costMark)
+            writer.append(count: cost)
+        }
         writer.append(optional: limit) { writer, limit in
             writer.append(text: limit.key)
             limit.limit.write(to: &writer)
@@ -23,9 +30,15 @@ extension JobPlan {
     }
 
     init(reading reader: inout WireReader, isOfFollowUp: Bool = false) throws(WireError) {
-        limit = try reader.optional { reader throws(WireError) in
-            KeyLimit(key: try reader.text(), try JobLimit(reading: &reader))
+        var word: UInt8 = try reader.number()
+        var cost = 1
+        if word == Self.costMark {
+            cost = try reader.count()
+            word = try reader.number()
+            guard word == 1, cost != 1, 0...JobLimits.rateMax ~= cost else { throw .invalid }
         }
+        guard word <= 1 else { throw .invalid }
+        limit = word == 0 ? nil : KeyLimit(key: try reader.text(), try JobLimit(reading: &reader), cost: cost)
         message = try reader.optional { reader throws(WireError) in try PushMessage(reading: &reader) }
         followUps = try reader.list(max: isOfFollowUp ? 0 : JobLimits.followUpsMax) { reader throws(WireError) in
             FollowUp(on: try reader.word(), try NewJob(readingWithPlan: &reader, isFollowUp: true))

@@ -23,6 +23,7 @@ extension JobQuery {
         case suspect = 13
         case ending = 14
         case sequences = 15
+        case keys = 16
     }
 
     package var bytes: [UInt8] {
@@ -75,6 +76,9 @@ extension JobQuery {
         case .sequences(let queue):
             writer.append(Kind.sequences.rawValue)
             writer.append(text: queue)
+        case .keys(let query):
+            writer.append(Kind.keys.rawValue)
+            query.write(to: &writer)
         }
         return writer.bytes
     }
@@ -101,6 +105,7 @@ extension JobQuery {
         case .suspect: self = .suspect(worker: try reader.text())
         case .ending: self = .ending(try reader.jobID())
         case .sequences: self = .sequences(queue: try reader.text())
+        case .keys: self = .keys(try KeyQuery(reading: &reader))
         }
         try reader.finish()
     }
@@ -109,9 +114,14 @@ extension JobQuery {
 extension JobFilter {
     /// Comes first, with the sequence. Other filters begin with a flag, and keep their layout.
     private static let sequenceMark: UInt8 = 2
+    /// Likewise for a limit key, which takes the place of a sequence.
+    private static let keyMark: UInt8 = 3
 
     func write(to writer: inout WireWriter) {
-        if let sequence {
+        if let key {
+            writer.append(Self.keyMark)
+            writer.append(text: key)
+        } else if let sequence {
             writer.append(Self.sequenceMark)
             writer.append(text: sequence)
         }
@@ -127,6 +137,9 @@ extension JobFilter {
         case 1: queue = try reader.text()
         case Self.sequenceMark:
             sequence = try reader.text()
+            queue = try reader.optionalText()
+        case Self.keyMark:
+            key = try reader.text()
             queue = try reader.optionalText()
         default: throw .invalid
         }

@@ -226,7 +226,7 @@ extension JobRetention {
 }
 
 extension Settlement {
-    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack, releaseWithReason }
+    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack, releaseWithReason, refund }
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
@@ -244,7 +244,11 @@ extension Settlement {
             writer.append(Word.extend.rawValue)
             writer.append(optional: lease) { $0.append($1) }
             writer.append(optional: progress) { $0.append(data: $1) }
-        case .release(let delay, let reason):
+        case .release(let delay, let reason, refunds: true):
+            writer.append(Word.refund.rawValue)
+            writer.append(optional: delay) { $0.append($1) }
+            writer.append(optional: reason) { $0.append(text: $1) }
+        case .release(let delay, let reason, refunds: false):
             writer.append((reason == nil ? Word.release : .releaseWithReason).rawValue)
             writer.append(optional: delay) { $0.append($1) }
             if let reason { writer.append(text: reason) }
@@ -268,6 +272,9 @@ extension Settlement {
         case .extend: outcome = .extend(lease: try reader.optionalInterval(), progress: try reader.optionalData())
         case .release: outcome = .release(after: try reader.optionalInterval())
         case .releaseWithReason: outcome = .release(after: try reader.optionalInterval(), reason: try reader.text())
+        case .refund:
+            outcome = .release(
+                after: try reader.optionalInterval(), reason: try reader.optionalText(), refunds: true)
         case .postpone: outcome = .postpone(try JobError(reading: &reader), atLeast: try reader.interval())
         case .giveBack: outcome = .giveBack
         }

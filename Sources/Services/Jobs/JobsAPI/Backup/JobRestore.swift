@@ -144,9 +144,10 @@ package final class JobRestore: RestoreSink {
         }
     }
 
-    /// Job tables 12 must not come into a cluster whose gate 15 is shut.
+    /// Job tables 12 must not come into a cluster whose gate 15 is shut, nor tables 13 while gate 16 is.
     private func objection(to file: RestoredFile) -> Problem? {
-        guard file.machineVersion >= .gates, held.allowsTables12 != true else { return nil }
+        let isGateOpen = file.machineVersion >= .overrides ? held.isUpgradeFinished : held.allowsTables12
+        guard file.machineVersion >= .gates, isGateOpen != true else { return nil }
         return Problem(
             .conflict, "The backup is from after an upgrade's finish. Run `tribe upgrade finish` here first.")
     }

@@ -8,6 +8,7 @@ extension JobCommand {
         case .enqueue, .many, .configure, .setRules, .fence: nil
         case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
         case .durable(let call): call.request == .claim ? nil : .refused(.conflict)
+        case .setKey(let change): change.setsAnything ? nil : .refused(.notFound)
         case .fire: .timings([])
         case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
@@ -20,7 +21,7 @@ extension JobCommand {
 extension JobQuery {
     var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue, .key, .runTimes, .steps, .sequences: .refused(.notFound)
+        case .job, .queue, .key, .keys, .runTimes, .steps, .sequences: .refused(.notFound)
         case .suspect: .changed(count: 0, hasMore: false)
         case .ending: .hasEnded
         case .schedules: .schedules([])

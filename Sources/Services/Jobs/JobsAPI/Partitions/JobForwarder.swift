@@ -113,6 +113,13 @@ final class JobForwarder {
 extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
+        var work = work
+        // A lease from another node may have offered refunds before this one has heard of the finish. A refused
+        // settlement would run its job again.
+        if held.isUpgradeFinished != true, case .command(.settle(let settlements), let id) = work {
+            work = .command(.settle(settlements.map(\.withoutRefund)), id: id)
+        }
+
         let index = Int(partition.rawValue)
         if case .command(let command, let id) = work, index < gathered.count, !mayBeRefused(command) {
             if gathered[index]?.add(command, time: time, completion) == true { return }
@@ -131,7 +138,8 @@ extension JobForwarder {
 
     /// Nil while this node cannot tell.
     private func isGateOpen(for command: JobCommand) -> Bool? {
-        command.needsFinish ? held.isUpgradeFinished : command.needsTables12 ? held.allowsTables12 : true
+        guard held.isUpgradeFinished != true else { return true }
+        return command.needsFinish ? held.isUpgradeFinished : command.needsTables12 ? held.allowsTables12 : true
     }
 
     private func sendGathered(to partition: JobPartitionID) {
@@ -291,6 +299,8 @@ extension JobForwarder {
     /// Nil unless a gate holds the work back.
     private func refusal(of work: Work) -> JobReply? {
         switch work {
+        case .query(let query) where query.needsFinish && held.isUpgradeFinished != true:
+            return held.isUpgradeFinished == nil ? .notBegun(missing: []) : .answer(.refused(.awaitsFinish))
         case .query: return nil
         // Old keys of databases 8 to 15 move into their logs before gate 14 opens.
         case .command(.durable, _) where held.zeroStage == .cache: return nil

@@ -238,6 +238,8 @@ extension WaitingLeases {
 extension LeasedJob {
     /// Returns a job that no worker has seen.
     var givenBack: Settlement {
-        Settlement(id: id, token: token, outcome: terms.isPoisonSuspect ? .giveBack : .release(after: nil))
+        Settlement(
+            id: id, token: token, outcome: terms.isPoisonSuspect || terms.takesRefund ? .giveBack : .release(after: nil)
+        )
     }
 }

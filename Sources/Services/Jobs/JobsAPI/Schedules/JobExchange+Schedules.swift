@@ -7,13 +7,8 @@ import Web
 extension JobExchange {
     /// Returns the schedule named in the path. If it is invalid or forbidden, responds with an error and returns nil.
     func scheduleInPath() -> ScheduleName? {
-        guard let queue = queueInPath(), let match = exchange.match else { return nil }
-        let head = exchange.head
-        var bytes: [UInt8] = []
-        if (try? PercentCoding.decode(segment: head.path.extracting(match.parameters[1]), appendingTo: &bytes)) != nil,
-            bytes.count <= ScheduleName.idBytesMax, let id = String(validating: bytes, as: UTF8.self),
-            JobName.isQueue(id)
-        {
+        guard let queue = queueInPath() else { return nil }
+        if let id = secondInPath, id.utf8.count <= ScheduleName.idBytesMax, JobName.isQueue(id) {
             return ScheduleName(queue: queue, id: id)
         }
         exchange.respond(.invalidKey, "A schedule's id has 1 to \(ScheduleName.idBytesMax) bytes of text.")

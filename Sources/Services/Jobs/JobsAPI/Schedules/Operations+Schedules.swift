@@ -118,10 +118,13 @@ extension OpenAPIComponent {
                 ])), "Jobs that may start within any such period."),
     ]
 
+    private static let cost = Schema.Member.optional(
+        "cost", .integerWithin(0...JobLimits.rateMax), "What each start spends of the key's rate. Default: 1.")
+
     static let planMembers: [Schema.Member] = [
         .optional(
-            "limit", .object([.required("key", .string, "Belongs to the queue.")] + limitMembers),
-            "Limits all jobs with this key together. The newest job's limit applies."),
+            "limit", .object([.required("key", .string, "Belongs to the queue."), cost] + limitMembers),
+            "Limits all jobs with this key together. The newest job's numbers apply, unless the key has an override."),
         .optional("onComplete", .component(.newJob), "A job for the same queue, enqueued when this one completes."),
         .optional("onDead", .component(.newJob), "A job for the same queue, enqueued when this one is dead."),
     ]

@@ -76,15 +76,19 @@ struct AlertFigures {
 
     mutating func read(_ families: [MetricFamily], _ members: [Member]) -> [AlertFigure] {
         let paused = MetricFamily.pausedQueues(in: families)
+        let stalled = StalledKeys(families).seconds
         let metrics = families.flatMap { family in
             family.samples.map { sample in
                 let labels = sample.labels.map { AlertLabel(name: $0.0, value: $0.1) }
                 guard family.name != Self.responseAverage else {
                     return AlertFigure(family.name, labels, Self.responseSeconds(in: families))
                 }
+                guard family.name == MetricName.jobsOldestReadySeconds else {
+                    return AlertFigure(family.name, labels, sample.value.number)
+                }
+                let seconds = max(sample.value.number, stalled[sample.firstLabel] ?? 0)
                 // The jobs of a paused queue are meant to wait.
-                let isExcused = family.name == MetricName.jobsOldestReadySeconds && paused.contains(sample.firstLabel)
-                return AlertFigure(family.name, labels, isExcused ? 0 : sample.value.number)
+                return AlertFigure(family.name, labels, paused.contains(sample.firstLabel) ? 0 : seconds)
             }
         }
         let unreachable = members.map { member in

@@ -142,10 +142,11 @@ package actor AlertService: NodeService {
         var random = SystemRandom()
         let isSettled = now.monotonic >= memory.membersChangedAt + Self.settlingTime
         let isOneSilent = answers.missing.contains { cluster.view.snapshot[$0]?.isPresent == true }
+        let stalled = StalledKeys(answers.families, answers.details)
         let input = AlertBook.Input(
             rules: AlertDocument.rules(in: view).map(\.rule),
             figures: memory.figures.read(answers.families, cluster.view.snapshot.members),
-            sources: Set(answers.nodes.keys), details: answers.details,
+            sources: Set(answers.nodes.keys), details: answers.details + stalled.alertDetails(answers.families),
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
             lacksMember: answers.missing.contains { cluster.view.snapshot[$0]?.state != .left },
             steadyTime: isOneSilent ? .zero : now.monotonic.since(memory.membersChangedAt),

@@ -73,6 +73,7 @@ enum PlainPage {
             ("Cache hits", percent(figures.cacheHitRate)),
             ("Cache entries", "\(sum(MetricName.cacheEntries))"),
             ("Ready jobs", jobs("ready")),
+            ("Held jobs", jobs("held")),
             ("Dead jobs", jobs("dead")),
         ]
     }

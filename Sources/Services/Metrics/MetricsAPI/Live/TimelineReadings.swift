@@ -43,6 +43,7 @@ struct TimelineReadings {
         func sum(_ samples: [MetricFamily.Sample]) -> Double { samples.reduce(0) { $0 + $1.value.number } }
         let jobs = figures.families.samples(of: MetricName.jobs)
         let ready = jobs.filter { $0.labels.last?.1 == "ready" }
+        let held = jobs.filter { $0.labels.last?.1 == "held" }
         let dead = jobs.filter { $0.labels.last?.1 == "dead" }
         var readings = [
             Timeline.Reading("cacheReads", Double(figures.cacheReads)),
@@ -51,7 +52,9 @@ struct TimelineReadings {
         ]
         // A gap in the plot, rather than a drop that looks like relief.
         if figures.hasAllQueues {
-            readings += [Timeline.Reading("jobsReady", sum(ready)), Timeline.Reading("jobsDead", sum(dead))]
+            readings += [("jobsReady", ready), ("jobsHeld", held), ("jobsDead", dead)].map {
+                Timeline.Reading($0, sum($1))
+            }
         }
         if figures.cacheReads > 0 { readings.append(Timeline.Reading("cacheHitRate", figures.cacheHitRate)) }
         for (id, vitals) in figures.nodes.sorted(by: { $0.key < $1.key }).prefix(nodesMax) {
@@ -59,6 +62,9 @@ struct TimelineReadings {
         }
         for sample in ready.prefix(queuesMax) {
             readings.append(Timeline.Reading("queue:\(sample.labels[0].1)", sample.value.number))
+        }
+        for sample in held.prefix(queuesMax) {
+            readings.append(Timeline.Reading("held:\(sample.labels[0].1)", sample.value.number))
         }
         for sample in jobs.filter({ $0.labels.last?.1 == "retrying" }).prefix(queuesMax) {
             readings.append(Timeline.Reading("retrying:\(sample.labels[0].1)", sample.value.number))

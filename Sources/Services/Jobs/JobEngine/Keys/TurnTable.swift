@@ -39,11 +39,19 @@ final class TurnTable {
             "SELECT id, turn FROM keyed WHERE id BETWEEN ? AND ? AND turn IS NOT NULL ORDER BY id")
     }
 
-    private static func turn(of rank: UInt64, entry: UInt64) -> UInt64 {
+    static func turn(of rank: UInt64, entry: UInt64) -> UInt64 {
         JobRank.level(of: rank) << entryBits | min(entry, 1 << entryBits - 1)
     }
 
-    /// Writes the job's state. If it is ready, `entry` has admitted it.
+    /// The first turn after this one whose job may have been admitted earlier: that of the next priority, or any if this
+    /// is a first turn, which tells no entry. Nil after the lowest priority.
+    static func nextWorthReading(after turn: UInt64) -> UInt64? {
+        let level = turn >> entryBits
+        if turn == level << entryBits, level <= JobLimits.priorityMax { return turn + 1 }
+        return level < JobLimits.priorityMax ? (level + 1) << entryBits : nil
+    }
+
+    /// Writes the job's state, until version 13. If it is ready, `entry` has admitted it.
     func update(_ job: JobRow, entry: UInt64) throws(DatabaseError) {
         updateJob.bind(Int(job.state.rawValue))
         if job.state == .ready {
@@ -76,10 +84,14 @@ final class TurnTable {
         try updateTurn.bind(Self.turn(of: job.rank, entry: 0)).bind(job.id.rawValue).run()
     }
 
+    func lastReady(of key: KeyTable.Key) throws(DatabaseError) -> JobPosition? {
+        try selectWorst.bind(key).first { JobPosition($0) }
+    }
+
     /// The key's best held job and its worst ready one, if the held one has a higher priority.
     func misplacedPair(of key: KeyTable.Key) throws(DatabaseError) -> (held: JobID, ready: JobID)? {
         guard let held = try selectBest.bind(key).first({ JobPosition($0) }),
-            let ready = try selectWorst.bind(key).first({ JobPosition($0) }),
+            let ready = try lastReady(of: key),
             JobRank.level(of: held.rank) < JobRank.level(of: ready.rank)
         else { return nil }
         return (held.id, ready.id)
@@ -95,12 +107,16 @@ final class TurnTable {
 
     /// Whether the ready jobs, and no others, have a turn, and whether that fits their type and rank.
     static func isSound(in database: Database) throws(DatabaseError) -> Bool {
-        guard try JobSchema.machineVersion(of: database) >= .fairTurns else { return true }
+        let version = try JobSchema.machineVersion(of: database)
+        guard version >= .fairTurns else { return true }
+        let rank =
+            version < .overrides
+            ? "jobs.rank" : "iif(jobs.rank = 0, 0, (jobs.rank >> \(JobRank.timeBits) << \(JobRank.timeBits)) | place)"
         let unfit = try database.prepare(
             """
             SELECT 1 FROM keyed LEFT JOIN jobs USING (id) WHERE CASE keyed.state
                 WHEN \(JobState.ready.rawValue) THEN (keyed.type, keyed.rank, turn >> \(entryBits))
-                    IS NOT (jobs.type, jobs.rank, jobs.rank >> \(JobRank.timeBits))
+                    IS NOT (jobs.type, \(rank), jobs.rank >> \(JobRank.timeBits))
                 ELSE turn IS NOT NULL END
             """)
         return try unfit.first { _ in true } == nil

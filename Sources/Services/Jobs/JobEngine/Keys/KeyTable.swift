@@ -15,10 +15,30 @@ final class KeyTable {
     }
 
     struct Row {
+        /// The numbers of the newest job.
         var limit: JobLimit
         var window = RateWindow()
         /// When to check the key again, even if none of its jobs changes.
         var wake: WallTime?
+
+        // The rest needs version 13.
+
+        /// Stored in `overrides`.
+        var override: KeyOverride?
+        /// The time of the last lease, and of the last resume.
+        var startedAt = WallTime.zero
+        var resumedAt = WallTime.zero
+        /// Admission writes these two, for their indexes. See `KeyDetails` and `StalledKey`.
+        var heldSince: WallTime?
+        var stalledSince: WallTime?
+
+        var inForce: JobLimit { limit.under(override) }
+        var isPaused: Bool { override?.isPaused == true }
+
+        /// How many more leases the key may have now, if each costs 1.
+        func room(running: Int, at time: WallTime) -> Int {
+            isPaused ? 0 : inForce.room(running: running, window, at: time)
+        }
     }
 
     /// Keys whose jobs have changed in this entry.
@@ -26,9 +46,13 @@ final class KeyTable {
     private var knownWake: WallTime??
     /// Nil until the tables have version 10.
     private(set) var turns: TurnTable?
+    /// These three are nil until the tables have version 13.
+    private(set) var places: PlaceTable?
+    private(set) var overrides: OverrideTable?
+    private(set) var lists: KeyLists?
 
-    private let selectRow: Statement
-    private let insertRow: Statement
+    private var selectRow: Statement
+    private var insertRow: Statement
     private let deleteRow: Statement
     private let selectDue: Statement
     private let selectWake: Statement
@@ -66,7 +90,7 @@ final class KeyTable {
                 AND (SELECT rank FROM jobs WHERE jobs.id = keyed.id) = \(JobRank.front) LIMIT ?)
             """)
         selectHeld = try database.prepare(
-            "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
+            "SELECT rank, id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
         selectOldestSerial = try database.prepare(
             """
             SELECT min((
@@ -75,10 +99,20 @@ final class KeyTable {
                 ORDER BY rank LIMIT 1))
             FROM (SELECT key AS name FROM limits WHERE queue = ?1 AND key BETWEEN ?2 AND ?2 || '~' LIMIT ?3)
             """)
-        try prepareTurns(database)
+        try prepareNewerTables(database)
     }
 
-    func prepareTurns(_ database: Database) throws(DatabaseError) { turns = try TurnTable(database) }
+    func prepareNewerTables(_ database: Database) throws(DatabaseError) {
+        turns = try TurnTable(database)
+        places = try PlaceTable(database)
+        overrides = try OverrideTable(database)
+        lists = try KeyLists(database)
+        guard places != nil else { return }
+        let columns = "bounds, recent, wake, started, resumed, held_since, stalled_since"
+        selectRow = try database.prepare("SELECT \(columns) FROM limits WHERE queue = ? AND key = ?")
+        insertRow = try database.prepare(
+            "INSERT OR REPLACE INTO limits (queue, key, \(columns), paused) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)")
+    }
 
     func touch(_ key: Key) { touched.add(key) }
 
@@ -89,13 +123,28 @@ final class KeyTable {
 
 extension KeyTable {
     func row(of key: Key) throws(DatabaseError) -> Row? {
-        let found = try selectRow.bind(key).first { ($0.blob(0), $0.blob(1), $0.isNull(2) ? nil : $0.time(2)) }
-        guard let (bounds, recent, wake) = found else { return nil }
-        var reader = WireReader(bounds.span)
-        guard let limit = try? JobLimit(reading: &reader) else {
-            throw DatabaseError(.corrupt, "the limit of a key can't be read")
+        let hasTimes = places != nil
+        let found = try selectRow.bind(key).first { stored -> Row? in
+            let bounds = stored.blob(0)
+            var reader = WireReader(bounds.span)
+            guard let limit = try? JobLimit(reading: &reader) else { return nil }
+            var row = Row(limit: limit, window: RateWindow(stored.blob(1)), wake: stored.optionalTime(2))
+            guard hasTimes else { return row }
+            row.startedAt = stored.time(3)
+            row.resumedAt = stored.time(4)
+            row.heldSince = stored.optionalTime(5)
+            row.stalledSince = stored.optionalTime(6)
+            return row
         }
-        return Row(limit: limit, window: RateWindow(recent), wake: wake)
+        guard let found else { return nil }
+        guard var row = found else { throw DatabaseError(.corrupt, "the limit of a key can't be read") }
+        row.override = try overrides?.override(of: key)
+        return row
+    }
+
+    /// For a key that has no row.
+    func newRow(_ limit: JobLimit, of key: Key) throws(DatabaseError) -> Row {
+        Row(limit: limit, override: try overrides?.override(of: key))
     }
 
     func set(_ row: Row?, of key: Key) throws(DatabaseError) {
@@ -103,7 +152,12 @@ extension KeyTable {
         guard let row else { return try deleteRow.bind(key).run() }
         var writer = WireWriter(capacity: 32)
         row.limit.write(to: &writer)
-        try insertRow.bind(key).bind(writer.bytes).bind(row.window.bytes).bind(row.wake).run()
+        insertRow.bind(key).bind(writer.bytes).bind(row.window.bytes).bind(row.wake)
+        if places != nil {
+            insertRow.bind(row.startedAt).bind(row.resumedAt).bind(row.heldSince).bind(row.stalledSince)
+            insertRow.bind(row.isPaused ? 1 : 0)
+        }
+        try insertRow.run()
     }
 
     func due(_ max: Int, at time: WallTime) throws(DatabaseError) -> [Key] {
@@ -149,21 +203,30 @@ extension KeyTable {
 // MARK: - Jobs
 
 extension KeyTable {
-    /// The job's limit replaces the key's.
-    func add(_ job: JobRow, _ limit: KeyLimit) throws(DatabaseError) {
+    /// The job's limit replaces that of the key's earlier jobs.
+    func add(_ job: JobRow, _ limit: KeyLimit, at time: WallTime) throws(DatabaseError) {
         let key = Key(queue: job.queue, name: limit.key)
-        try bindState(of: job, to: insertJob.bind(key)).run()
+        if let places {
+            try places.insert(job, of: key, cost: limit.cost, at: time)
+        } else {
+            try bindState(of: job, to: insertJob.bind(key)).run()
+        }
         // Only a salvage adds ready jobs.
-        if job.state == .ready { try turns?.update(job, entry: 0) }
+        if job.state == .ready { try update(job, entry: 0, at: time) }
         touch(key)
-        let before = try row(of: key)
-        guard before?.limit != limit.limit else { return }
-        let isSameRate = before?.limit.rate?.per == limit.limit.rate?.per
-        try set(Row(limit: limit.limit, window: (isSameRate ? before?.window : nil) ?? RateWindow()), of: key)
+
+        guard var row = try row(of: key) else { return try set(try newRow(limit.limit, of: key), of: key) }
+        guard row.limit != limit.limit else { return }
+        let period = row.inForce.rate?.per
+        row.limit = limit.limit
+        if row.inForce.rate?.per != period { row.window = RateWindow() }
+        row.wake = nil
+        try set(row, of: key)
     }
 
-    func update(_ job: JobRow, entry: UInt64) throws(DatabaseError) {
+    func update(_ job: JobRow, entry: UInt64, at time: WallTime) throws(DatabaseError) {
         touch(try key(of: job))
+        if let places { return try places.update(job, entry: entry, at: time) }
         if let turns { return try turns.update(job, entry: entry) }
         try bindState(of: job, to: updateJob).run()
     }
@@ -201,9 +264,11 @@ extension KeyTable {
         try countReadyFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
-    func firstHeld(_ max: Int, of key: Key) throws(DatabaseError) -> [JobID] {
-        try selectHeld.bind(key).bind(max).all { JobID(rawValue: $0.uint(0)) }
+    func firstHeld(_ max: Int, of key: Key) throws(DatabaseError) -> [JobPosition] {
+        try selectHeld.bind(key).bind(max).all { JobPosition($0) }
     }
+
+    func cost(of id: JobID) throws(DatabaseError) -> Int { try places?.cost(of: id) ?? 1 }
 
     /// The key's unfinished jobs that are in no implicit sequence: started ones, and then the others by their ids.
     func ungated(_ max: Int, of key: Key, in database: Database) throws(DatabaseError) -> [JobID] {
@@ -223,11 +288,14 @@ extension KeyTable {
         return try selectOldestSerial.first { $0.isNull(0) ? nil : $0.time(0) } ?? nil
     }
 
-    /// How many more leases the key may have now.
-    func room(of key: Key, _ row: Row, at time: WallTime) throws(DatabaseError) -> Int {
-        let running = row.limit.concurrency == nil ? 0 : try count(.leased, of: key)
-        return row.limit.room(running: running, row.window, at: time)
+    /// The leases that count against the key's concurrency.
+    func running(of key: Key, _ row: Row) throws(DatabaseError) -> Int {
+        row.inForce.concurrency == nil ? 0 : try count(.leased, of: key)
     }
+}
+
+extension DatabaseRow {
+    fileprivate func optionalTime(_ column: Int32) -> WallTime? { isNull(column) ? nil : time(column) }
 }
 
 extension Statement {
