@@ -31,6 +31,8 @@ SHARED_OPTIONS = [
     ("limit: { key, concurrency: value }", "1, 10_000", "0, 10_001, undefined"),
     ("limit: { key, rate: { count: value, per: 1 } }", "1, 1e9", "0, 1e9 + 1"),
     ("limit: { key, rate: { count: 1, per: value } }", *UP_TO_A_MONTH),
+    ("limit: { key, concurrency: 1, cost: value }", "0, 1e9", "1e9 + 1"),
+    ("limit: { key, rate: { count: 5, per: 1 }, cost: value }", "4.5, 5", "5.5"),
     ("tags: [value]", *NAMES),
 ]
 ENQUEUE_OPTIONS = [

@@ -118,8 +118,6 @@ def test_no_request_is_sent_and_no_timer_is_left(application: Application) -> No
     ("await tribe.adminHandler(() => true)(new Request('http://localhost/api/health'))", "not_imitated"),
     ("(await tribe.schedule('nightly', '0 3 * * *', 'report')).next", "not_imitated"),
     ("await tribe.getJob((await tribe.enqueue('mail', 1)).id, { wait: 5 })", "not_imitated"),
-    ("""for (const n of [1, 2]) await tribe.enqueue('mail', n, { limit: { key: 'k', rate: { count: 1, per: '1h' } } })
-        await tribe.processQueue('mail', () => {})""", "not_imitated"),
     ("await tribe.enqueue('a', 1); await kept.test.drain({ a: () => tribe.enqueue('a', 1) })", "endless_drain"),
     ("kept.test.advance(-1)", "invalid_option"),
     ("kept.test.restore(); await kept.test.drain({})", "restored")])

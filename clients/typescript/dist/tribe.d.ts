@@ -240,8 +240,8 @@ export interface Tribe {
     createOutbox(settings: OutboxSettings): Outbox;
     /**
      * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
-     * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
-     * It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
+     * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`, but
+     * not for a pause. It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
      *
      * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
      */
@@ -366,6 +366,15 @@ export interface Tribe {
         queue?: string;
     }, name: string, data?: unknown): Promise<boolean>;
     /**
+     * Overrides the numbers of a limit key, or pauses it, also before it has a job. Running jobs go on. `null` removes
+     * the whole override, with any pause. It needs the role admin.
+     *
+     * @example await setLimit('docs', `llm:${customer}`, { concurrency: 10 })
+     */
+    setLimit(queue: string, key: string, change: LimitChange | null): Promise<void>;
+    /** A limit key's numbers, its jobs, and what holds them. Null: it has no override, and is not in use. */
+    getLimit(queue: string, key: string): Promise<LimitDetails | null>;
+    /**
      * Sends up to 16 KiB of plain JSON to the pages that listen to a channel, and resolves once it is on disk. Rejects
      * with a `TribeError` if it may not be. While an event is kept, its `idempotencyKey` adds no other to its channel.
      *
@@ -461,6 +470,56 @@ export declare class Retry extends Error {
 }
 /** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
 export declare type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
+/** The numbers of a limit key. */
+export interface LimitNumbers {
+    /** Jobs that run at the same time. */
+    concurrency?: number;
+    /** What the jobs that start within any period of this length may cost together. */
+    rate?: {
+        count: number;
+        per: TimeSpan;
+    };
+}
+export interface JobLimit extends LimitNumbers {
+    key: string;
+    /** How much of the key's rate each start spends, such as an estimate of tokens. It is rounded up. Default: 1. */
+    cost?: number;
+}
+/** A member that is left out stays as it is. `null` lets the jobs' own number apply again. */
+export interface LimitChange {
+    concurrency?: number | null | undefined;
+    rate?: {
+        count: number;
+        per: TimeSpan;
+    } | null | undefined;
+    paused?: boolean | undefined;
+}
+/** A limit key as `getLimit` finds it, with the numbers in force. Times are text. */
+export interface LimitDetails extends LimitNumbers {
+    key: string;
+    paused: boolean;
+    /** The numbers of its newest job. */
+    fromJobs: LimitNumbers;
+    /** What `setLimit` or an operator has set, with the author and the time of the last change. */
+    override?: LimitNumbers & {
+        paused: boolean;
+        by: string;
+        at: string;
+    };
+    running: number;
+    ready: number;
+    held: number;
+    /** The count of held jobs has stopped early. */
+    moreHeld?: boolean;
+    /** With a rate: how much of it is used. */
+    spent?: number;
+    /** That of its oldest held job. */
+    longestWait: string | null;
+    lastStartAt?: string;
+    heldBy: 'pause' | 'concurrency' | 'rate' | null;
+    /** When the rate has room for the next job. */
+    heldUntil?: string;
+}
 export interface EnqueueOptions {
     /** Default: `'default'`. */
     queue?: string;
@@ -519,14 +578,7 @@ export interface EnqueueOptions {
     /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
     timeout?: TimeSpan;
     /** Limits all jobs of the queue with this key together. */
-    limit?: {
-        key: string;
-        concurrency?: number;
-        rate?: {
-            count: number;
-            per: TimeSpan;
-        };
-    };
+    limit?: JobLimit;
     /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
     onComplete?: FollowUp;
     /** The same, when this one has failed for good. */
@@ -663,7 +715,7 @@ export interface PayloadSchema<Input = unknown, Output = Input> {
 }
 /** The same text for every job, or a function that makes it from the payload. */
 export declare type KeyOf<Payload> = string | ((payload: Payload) => string);
-/** The options of `enqueue`, with keys and tags that may depend on the payload. */
+/** The options of `enqueue`, with keys, tags and a cost that may depend on the payload. */
 export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions, 'runAt' | 'tags' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'limit' | 'idempotencyKey'> {
     tags?: KeyOf<Payload>[] | ((payload: Payload) => string[]);
     unique?: KeyOf<Payload> | {
@@ -680,13 +732,9 @@ export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions, 'runAt'
         key: KeyOf<Payload>;
         onDead?: 'continue' | 'block';
     };
-    limit?: {
+    limit?: LimitNumbers & {
         key: KeyOf<Payload>;
-        concurrency?: number;
-        rate?: {
-            count: number;
-            per: TimeSpan;
-        };
+        cost?: number | ((payload: Payload) => number);
     };
     /** Only a function, since one fixed key would allow one job a day. */
     idempotencyKey?: (payload: Payload) => string;
@@ -729,6 +777,8 @@ export interface JobFilter {
     parent?: string | undefined;
     /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
     sequence?: string | undefined;
+    /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
+    key?: string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
 export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'oneAtATime'> {
@@ -1040,6 +1090,8 @@ export declare const cancelJobs: Tribe['cancelJobs'];
 export declare const retryJob: Tribe['retryJob'];
 export declare const editJob: Tribe['editJob'];
 export declare const notifyJob: Tribe['notifyJob'];
+export declare const setLimit: Tribe['setLimit'];
+export declare const getLimit: Tribe['getLimit'];
 export declare const publish: Tribe['publish'];
 export declare const grant: Tribe['grant'];
 export declare const revokeGrants: Tribe['revokeGrants'];

@@ -11,8 +11,8 @@ checkOptions("Retry",e,"after message cause");if(e.after===undefined)return unde
 function timeOf(e){const[,t]=/^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(e)
 )??[];return t&&new Date(t).toJSON()?.startsWith(t)?Date.parse(String(e)):NaN}const optionError=e=>new TribeError(e,422,
 "invalid_option");function checkOptions(e,t,n){const s=n.split(" ");const r=typeof t==="object"?Object.keys(t??{}):[
-String(t)];const a=r.find(e=>!s.includes(e));if(a!==undefined)throw optionError(
-`${e} has no option '${a}'; it knows ${s.join(", ")}`)}const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
+String(t)];const o=r.find(e=>!s.includes(e));if(o!==undefined)throw optionError(
+`${e} has no option '${o}'; it knows ${s.join(", ")}`)}const spanText=e=>`${Math.ceil(e)}ms`;const after=(e,t
 )=>setTimeout(t,Math.min(Math.max(e,0),2**31-1));function stopTimer(e){if(e!==undefined)clearTimeout(e)}
 function letProcessEnd(e){if(typeof e==="number")Object(globalThis).Deno?.unrefTimer?.(e);else Object(e).unref?.();
 return e}const sleep=t=>new Promise(e=>after(t,e));async function within(t,e,n){if(t===Infinity)return e;let s;
@@ -32,10 +32,10 @@ const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&!["Object","
 e.constructor?.name??"Object")&&!Object.keys(e).length&&hasMembers(e);function isOrdinary(e){if(typeof e==="string"
 )return!looksLikeMark(e);if(typeof e==="number"||typeof e==="boolean"||e===null)return true;if(typeof e!=="object"
 )return false;const t=Object.getPrototypeOf(e);return(t===Object.prototype||t===Array.prototype
-)&&typeof e.then!=="function"}function encode(e,o,i,c=i){let u=false;const l=new WeakSet;const t=JSON.stringify(e,
-function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&l.has(this))return t;const n=o?this[e]:t;if(n instanceof Date&&t
+)&&typeof e.then!=="function"}function encode(e,a,i,c=i){let u=false;const l=new WeakSet;const t=JSON.stringify(e,
+function(e,t){if(t===this[e]&&isOrdinary(t)||e==="0"&&l.has(this))return t;const n=a?this[e]:t;if(n instanceof Date&&t
 )return`$date:${t}`;if(typeof n==="bigint"){u=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){u=true;
-const a=[t instanceof Map?"$map:":"$set:",...t];l.add(a);return a}const s=typeof t==="object"&&[this[e],t].find(isBytes)
+const o=[t instanceof Map?"$map:":"$set:",...t];l.add(o);return o}const s=typeof t==="object"&&[this[e],t].find(isBytes)
 const r=isHollow(t)?c:i;if(s)r(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
 typeof t?.then==="function"){c("a Promise travels as JSON, and will not come back as such; await it first")}else if(
@@ -98,16 +98,16 @@ e=>answerMembers.includes(e));const errorAmong=e=>e.filter(isFailedAnswer).map(e
 !isCallerError(e)||statusOf(e)===401));function returnedError(e,t){if(!t&&Array.isArray(e))return errorAmong(e);
 const n=looksLikeResponse(e);const s=!n&&e?.error&&"data"in e&&(e.data===null||typeof e.data==="object"&&!Array.isArray(
 e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e):s||n&&(e.status>=500||e.status===429))){return undefined}
-const{name:r,message:a}=describe(e?.error??e);return Object.assign(new Error(
-n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":r,stack:"",headers:e?.headers,
+const{name:r,message:o}=describe(e?.error??e);return Object.assign(new Error(
+n?`The answer was ${e.status} ${e.statusText}`.trim():o),{name:n?"Response":r,stack:"",headers:e?.headers,
 status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}function jobErrorOf(e,t){return returnedError(e,t??(
 looksLikeResponse(e)?({status:e})=>e>=400:undefined))}const deniedResponse=e=>looksLikeResponse(e)&&isAccessDenied(e
-)?returnedError(e,()=>true):undefined;function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,a]of t.map(
-e=>e.length).sort((e,t)=>e-t).entries()){s=Math.floor(n/(t.length-r));if(a>s)break;n-=a}return t.map(e=>shortened(e,s)
+)?returnedError(e,()=>true):undefined;function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,o]of t.map(
+e=>e.length).sort((e,t)=>e-t).entries()){s=Math.floor(n/(t.length-r));if(o>s)break;n-=o}return t.map(e=>shortened(e,s)
 ).join(": ")}const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3
 ){try{const n=causes(e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const s=n.map(
 e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
-type:a,constructor:o}=typeof e==="object"&&e||{};const i=typeof a==="string"&&/^\w+Error$/.test(a)?a:o?.name;
+type:o,constructor:a}=typeof e==="object"&&e||{};const i=typeof o==="string"&&/^\w+Error$/.test(o)?o:a?.name;
 const c=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{name:shortened(
 r==="Error"&&e instanceof Error&&i||r,80),message:joinedWithin(t,[...new Set(s)].filter(e=>e).map(withoutParameters)),
 detail:c.map(e=>shortened(withoutParameters(e),4e3/c.length)).join("\nCaused by: ")}}catch{return{name:"Error",
@@ -130,28 +130,28 @@ Symbol.for("@vercel/request-context")])?.get?.()}catch{return undefined}}functio
 const r=[()=>s.clear()];const e=[];function onReset(e){r.push(e)}function reset(e){i=e;for(const t of r)t()}
 function warn(e,t=e){if(s.has(t)||s.size>=100)return;s.add(t);console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(
 isSignal(t))return;const{name:n,message:s}=describe(t);const{code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,
-typeof r==="string"&&r,statusOf(t)].join())}const a=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(
+typeof r==="string"&&r,statusOf(t)].join())}const o=e=>e.catch(e=>warnOfError("work in the background failed",e)).catch(
 ()=>undefined);function handOver(e){try{const t=n.waitUntil?n:currentRequest();t?.waitUntil?.(e);if(
 !t?.waitUntil&&!i&&isCloudflare()){warn(
 "refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")}
 return Boolean(t?.waitUntil)}catch(e){if(e instanceof TypeError)warnOfError(
-"waitUntil failed; pass work => context.waitUntil(work)",e);return false}}function inBackground(e){handOver(a(e))}
-async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let o=0;
-async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock();const e=r;r=[];while(
+"waitUntil failed; pass work => context.waitUntil(work)",e);return false}}function inBackground(e){handOver(o(e))}
+async function handOverOrFinish(e){const t=o(e);if(!handOver(t))await t}function batched(n,s){let r=[];let o=0;let a=0;
+async function sendLater(){a=Math.max(o+n,clock());await sleep(Math.min(a-clock(),n));o=clock();const e=r;r=[];while(
 e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await s(`[${e.splice(0,t>0?t:e.length)}]`)}}
 onReset(()=>{r=[]});return e=>{if(i)return inBackground(s(JSON.stringify([e])));if(isBuilding())return;if(
-!r.length||clock()>o+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
+!r.length||clock()>a+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
 warnOfError:warnOfError,checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,
 batched:batched,onReset:onReset,reset:reset,invalidationListeners:e,standIn:()=>i}}const placesMax=64;
 const placeTime=1e3;const waitersMax=5e4;const waiterTime=3e4;function makePlaces(r=placesMax,t=placeTime){
-const a=new Set;const o=new Set;function occupy(){const e={until:clock()+t};a.add(e);return()=>{a.delete(e);admit()}}
-function admit(){const e=clock();for(const t of a)if(t.until<=e)a.delete(t);for(const n of o){if(a.size>=r)break;remove(
-n).resolve(occupy())}}function remove(e){o.delete(e);stopTimer(e.timer);return e}function lookAgainLater(e,t){
-e.timer=after(placeTime,()=>{admit();if(!o.has(e))return;if(clock()<t)lookAgainLater(e,t);else remove(e).reject(
-new TribeError(`this request has waited ${waiterTime} ms behind others`))})}return{take(s){admit();if(a.size<r
-)return occupy();return new Promise((e,t)=>{if(o.size>=waitersMax)throw new TribeError(
-`${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};o.add(n);lookAgainLater(n,
-clock()+waiterTime)})},dismiss(e,t){for(const n of o)if(n.target===e)remove(n).reject(new TribeError(t))}}}
+const o=new Set;const a=new Set;function occupy(){const e={until:clock()+t};o.add(e);return()=>{o.delete(e);admit()}}
+function admit(){const e=clock();for(const t of o)if(t.until<=e)o.delete(t);for(const n of a){if(o.size>=r)break;remove(
+n).resolve(occupy())}}function remove(e){a.delete(e);stopTimer(e.timer);return e}function lookAgainLater(e,t){
+e.timer=after(placeTime,()=>{admit();if(!a.has(e))return;if(clock()<t)lookAgainLater(e,t);else remove(e).reject(
+new TribeError(`this request has waited ${waiterTime} ms behind others`))})}return{take(s){admit();if(o.size<r
+)return occupy();return new Promise((e,t)=>{if(a.size>=waitersMax)throw new TribeError(
+`${waitersMax} requests already wait in this process`);const n={target:s,resolve:e,reject:t};a.add(n);lookAgainLater(n,
+clock()+waiterTime)})},dismiss(e,t){for(const n of a)if(n.target===e)remove(n).reject(new TribeError(t))}}}
 const idleSocketTime=3e4;const agents=new Map;let fetchSetup;const dispatcherKeys=[Symbol.for(
 "undici.globalDispatcher.2"),Symbol.for("undici.globalDispatcher.1")];function isDefaultDispatcher(e){
 const t=Object.getOwnPropertySymbols(e).find(e=>e.description==="options");const{constructor:n,dispatch:s
@@ -160,28 +160,28 @@ e=>e===undefined||e===Infinity)}function isFetchPlain(){const e=globalThis;const
 ]??e[dispatcherKeys[1]];if(!fetchSetup||fetchSetup.fetch!==t||fetchSetup.dispatcher!==n){
 const s=!t||t.__nextPatched===true||String(t).includes("internal/deps/undici");fetchSetup={fetch:t,dispatcher:n,
 isPlain:s&&(!n||isDefaultDispatcher(n))}}return fetchSetup.isPlain}function fetchTransport(c,u){return(e,{method:t,
-headers:n,body:s,onSent:r})=>{const a=new AbortController;const o=(u??fetch)(c+e,{method:t,headers:n,...s!==undefined&&{
-body:s},get signal(){r();return a.signal},cache:"no-store",...{next:{internal:true}}});const i=e=>({read:async()=>({
-status:e.status,headers:e.headers,text:await e.text()})});return{head:o.then(i),abort:e=>a.abort(e)}}}function unpacked(
+headers:n,body:s,onSent:r})=>{const o=new AbortController;const a=(u??fetch)(c+e,{method:t,headers:n,...s!==undefined&&{
+body:s},get signal(){r();return o.signal},cache:"no-store",...{next:{internal:true}}});const i=e=>({read:async()=>({
+status:e.status,headers:e.headers,text:await e.text()})});return{head:a.then(i),abort:e=>o.abort(e)}}}function unpacked(
 e){const t=e.headers["content-encoding"]?.toLowerCase();const n=t&&Object({gzip:"createUnzip","x-gzip":"createUnzip",
 deflate:"createUnzip",br:"createBrotliDecompress",zstd:"createZstdDecompress"})[t];const s=n&&builtinModule("zlib")[n
 ]?.();return s?builtinModule("stream").pipeline(e,s,()=>undefined):e}function readResponse(s){const t=s.headers;
-const r=e=>t[e.toLowerCase()]??null;const a=[];return new Promise((n,e)=>{unpacked(s).on("data",e=>a.push(e)).on("error"
-,e).on("end",()=>{const e=(a.length===1?a[0]:Object(globalThis).Buffer.concat(a)).toString();const t={get:r,has:e=>r(e
+const r=e=>t[e.toLowerCase()]??null;const o=[];return new Promise((n,e)=>{unpacked(s).on("data",e=>o.push(e)).on("error"
+,e).on("end",()=>{const e=(o.length===1?o[0]:Object(globalThis).Buffer.concat(o)).toString();const t={get:r,has:e=>r(e
 )!==null};n({status:s.statusCode,headers:t,text:e[0]==="\ufeff"?e.slice(1):e})})})}const isRedirect=({statusCode:e,
 headers:t})=>[301,302,303,307,308].includes(e)&&t.location!==undefined;const hostOf=e=>e.replace(/^\[|\]$/g,"");
 function httpTransport({protocol:e,hostname:t,port:c,pathname:n},u){const l=builtinModule(e.slice(0,-1));
 const d=agents.get(e)??new l.Agent({keepAlive:true,timeout:idleSocketTime});agents.set(e,d);const[f,h]=[hostOf(t),
-n.replace(/\/$/,"")];return(r,a)=>{const{method:e,body:t}=a;const n={"Cache-Control":"no-cache",
-"User-Agent":"tribe-client",...a.headers};const o=l.request({agent:d,host:f,port:c,path:h+r,method:e,headers:n});
-let i=e=>o.destroy(e);const s=new Promise((s,e)=>{o.on("error",e);o.on("response",e=>{const t=readResponse(e);t.catch((
-)=>undefined);if(!isRedirect(e))return s({read:()=>t});const n=u(r,a);i=n.abort;s(n.head)})});o.end(t);a.onSent();
+n.replace(/\/$/,"")];return(r,o)=>{const{method:e,body:t}=o;const n={"Cache-Control":"no-cache",
+"User-Agent":"tribe-client",...o.headers};const a=l.request({agent:d,host:f,port:c,path:h+r,method:e,headers:n});
+let i=e=>a.destroy(e);const s=new Promise((s,e)=>{a.on("error",e);a.on("response",e=>{const t=readResponse(e);t.catch((
+)=>undefined);if(!isRedirect(e))return s({read:()=>t});const n=u(r,o);i=n.abort;s(n.head)})});a.end(t);o.onSent();
 return{head:s,abort:e=>i(e)}}}function plainAddressOf(e){try{const t=new URL(e);return/^https?:$/.test(t.protocol
 )&&!t.username&&!t.password?t:undefined}catch{return undefined}}function dropIdleSockets(e){const t=plainAddressOf(e);
 const n=t&&agents.get(t.protocol);if(!t||!n)return;for(const[s,r]of Object.entries(n.freeSockets)){if(!s.startsWith(
-`${hostOf(t.hostname)}:${t.port||n.defaultPort}:`))continue;for(const a of[...r])a.destroy()}}function transportTo(e,t){
+`${hostOf(t.hostname)}:${t.port||n.defaultPort}:`))continue;for(const o of[...r])o.destroy()}}function transportTo(e,t){
 const n=fetchTransport(e,t);const s=plainAddressOf(e);const r=t||!isNodeJS()||!builtinModule("http")||variable(
-"NODE_USE_ENV_PROXY")==="1";if(!s||r)return n;const a=httpTransport(s,n);return(e,t)=>(isFetchPlain()?a:n)(e,t)}
+"NODE_USE_ENV_PROXY")==="1";if(!s||r)return n;const o=httpTransport(s,n);return(e,t)=>(isFetchPlain()?o:n)(e,t)}
 const connectionTime=3e3;const lateTime=5e3;const cutOffTime=1e4;class ConnectionCut extends Error{}const isTurnedAway=(
 {status:e,text:t})=>e===503&&/^(draining|joining|refused)|"code":"draining"/.test(t);function checkServes(e){const{
 status:t,headers:n,text:s}=e;if(isTurnedAway(e))throw new Error("it does not serve now");const r=n.get("Content-Type"
@@ -200,39 +200,39 @@ doubtedUntil:0}))}function browserUrls(){const e=urlsIn(t.browserUrl??variable("
 return(e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}function headersOf({body:e,headers:t},n){const s={
 "X-Request-Timeout":`${Math.round(n*.8)}ms`};if(r)s.Authorization=`Bearer ${r}`;if(e!==undefined)s["Content-Type"
 ]="application/json";return Object.assign(s,t)}async function exchange(e,t,n,s){let r=clock();e.idle=e.idle.filter(
-e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250)+(a?750:0);
-const i=o+e.distance*(a?3:1)+(s.wait??0);const c=()=>new Error(`no answer in ${i} ms`);if(s.signal?.aborted)throw c();
+e=>r-e<connectionTime);const o=e.idle.pop()===undefined;const a=(!e.failingSince&&s.patience||250)+(o?750:0);
+const i=a+e.distance*(o?3:1)+(s.wait??0);const c=()=>new Error(`no answer in ${i} ms`);if(s.signal?.aborted)throw c();
 let u;let l=false;function abort(){l=true;u?.abort(c())}let d=abort;function rethrow(e){const t=!l&&!isSignal(e
 )&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}s.signal?.addEventListener("abort",abort);let f;
 let h=false;function onSent(){if(f!==undefined||h)return;r=clock();f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,(
-)=>{f=after(clock()>e+100?o:0,d)})})}try{u=e.send(n,{method:t,headers:headersOf(s,o),body:s.body,onSent:onSent});const{
+)=>{f=after(clock()>e+100?a:0,d)})})}try{u=e.send(n,{method:t,headers:headersOf(s,a),body:s.body,onSent:onSent});const{
 head:p}=u;const{read:m}=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(c());if(s.onGivenUp)s.onGivenUp(
 lateAnswer(p,abort));else abort()}});stopTimer(f);f=after(1e4,abort);const y=await m().catch(rethrow);if(
 y.status>=500&&!isTurnedAway(y))s.onGivenUp?.(Promise.resolve(undefined));checkServes(y);e.idle.push(clock());
 e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return y}finally{h=true;stopTimer(f);
 s.signal?.removeEventListener("abort",abort)}}async function askNow(n,e,s,r){for(let t=true;;t=false){try{
-return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const o=`${withoutPassword(
-n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[];dropIdleSockets(n.url);
+return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:o}=describe(e);const a=`${withoutPassword(
+n.url)}: ${o.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(a);n.idle=[];dropIdleSockets(n.url);
 const i=e instanceof ConnectionCut;if(i)r.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
-n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
-`cannot reach ${o}`,n.url);l.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
-const r=s.wait?undefined:l.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(o))u(
+`cannot reach ${a}`,n.url);l.dismiss(n,a);throw new TribeError(a)}}}async function askNode(e,t,n,s){
+const r=s.wait?undefined:l.take(e);const o=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{o?.()}
 }async function ask(e,t,n={}){const s=f.standIn();if(s)return s.answer(e,t,n);if(isBuilding())await fetch("data:,",{
 cache:"no-store"});const r=allNodes();if(!r.length)throw new TribeError("TRIBE_URL is not set",0,"no_url");
-const a=r.filter(e=>e.failingSince);for(const l of a.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;h(
-askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let o="none did lately";let i;const c=clock();const u=r.filter(
-e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const l of[...u,...n.insist?a:[]]
+const o=r.filter(e=>e.failingSince);for(const l of o.filter(e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;h(
+askNode(l,"GET","/readyz",{}).catch(()=>undefined))}let a="none did lately";let i;const c=clock();const u=r.filter(
+e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c)-Number(t.doubtedUntil>c));for(const l of[...u,...n.insist?o:[]]
 ){try{const d=await askNode(l,e,t,n);if(d.status!==503||problemOf(d).code!=="no_quorum")return d;i=d;
-l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}
-}if(i)return i;throw new TribeError(`No Tribe node answers (${o})`)}async function askForVerdict(e,t,n){
+l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(e instanceof TribeError))throw e;a=e.message;if(n.signal?.aborted)break}
+}if(i)return i;throw new TribeError(`No Tribe node answers (${a})`)}async function askForVerdict(e,t,n){
 const s=await ask(e,t,n).catch(e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status>=500
-)return undefined;if(isRefused(s)){const{status:r,code:a,message:o}=problemOf(s);u(`a node refuses ${e} ${t.replace(
-/\?.*/,"")}: ${o}`,a+r)}return s}async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s
+)return undefined;if(isRefused(s)){const{status:r,code:o,message:a}=problemOf(s);u(`a node refuses ${e} ${t.replace(
+/\?.*/,"")}: ${a}`,o+r)}return s}async function tryToAsk(e,t,n){const s=await askForVerdict(e,t,n);return s&&isRefused(s
 )?undefined:s}const n=()=>f.standIn()!==undefined||allNodes().length>0;return{...f,ask:ask,askForVerdict:askForVerdict,
 tryToAsk:tryToAsk,browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(
-JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:o=[]}=n;const i=o.map(
+JSON.parse(t))}catch{}const{title:s="Refused",detail:r="no reason given",code:o="unknown",errors:a=[]}=n;const i=a.map(
 e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());const c=new TribeError(`${e} ${s}: ${i.join("; ")||r}`,
-e,a);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);if(typeof n.queue==="string")c.queue=n.queue;
+e,o);if(Array.isArray(n.results))c.ids=n.results.map(e=>e?.id??null);if(typeof n.queue==="string")c.queue=n.queue;
 return c}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
 ),text:JSON.stringify(t)});class Refusal extends Error{answer;constructor(e,t,n,s={}){super(n);this.answer=answerWith(e,
@@ -240,10 +240,10 @@ return c}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}
 }catch(e){if(!(e instanceof Refusal))throw e;return{status:e.answer.status,problem:JSON.parse(e.answer.text)}}}
 const utf8Of=e=>(new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,e=>String.fromCharCode(e)).join(""));
 const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;function hiddenWorkOver({hasNodes:n,
-onReset:e,warn:s},r){const a=new Set;const o=new Map;e(()=>{a.clear();o.clear()});function admit(e,t){if(!n()
-)return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
+onReset:e,warn:s},r){const o=new Set;const a=new Map;e(()=>{o.clear();a.clear()});function admit(e,t){if(!n()
+)return false;if(o.size<t)o.add(e);if(o.has(e))return true;s(
 `'${e}' raises no alerts: this process has too many names of refreshes and steps`,`names ${t}`);return false}
-function maybeReportError(e,t){if(clock()-(o.get(e)??-Infinity)<hiddenErrorInterval)return;o.set(e,clock());r.error(t,e)
+function maybeReportError(e,t){if(clock()-(a.get(e)??-Infinity)<hiddenErrorInterval)return;a.set(e,clock());r.error(t,e)
 }function begin(e,t){const n=shortened(e,80).trim();const s=performance.now();return{succeed(){if(admit(n,t)
 )r.operation(n,true,performance.now()-s)},fail(e){if(isSignal(e)||isBreakerOpen(e)||!admit(n,t))return;r.operation(n,
 false,performance.now()-s);maybeReportError(n,e)}}}return{maybeReportError:maybeReportError,beginLoad:e=>begin(
@@ -259,28 +259,28 @@ onReset:e}){const c=new Map;let u=0;e(()=>{u=0});async function send(e){const{st
 }});if(t===200)return JSON.parse(n).results;u=clock()+batchPause;return[]}function begin(e){const t=[];
 const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});const s={keys:t,results:n};c.set(e,s);
 return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<u)return undefined;
-const n=currentRequest();const s=c.get(n);const{keys:r,results:a}=s&&s.keys.length<batchKeysMax?s:begin(n);
-const o=r.push(t)-1;try{const i=(await a)[o];return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{
+const n=currentRequest();const s=c.get(n);const{keys:r,results:o}=s&&s.keys.length<batchKeysMax?s:begin(n);
+const a=r.push(t)-1;try{const i=(await o)[a];return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{
 return undefined}}}const leaseField="X-Tribe-Refresh";const storeTime=1e3;const deleteTime=2e3;const invalidateTime=5e3;
 const repairTime=15e3;const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;
 const leaseRepairsMax=500;const repairRequestsMax=8;const nameOfRepair=({path:e,leaseName:t})=>t??e;
-const isVerdict=e=>e!==undefined&&e.status!==429;function cacheChangesOver(e){const{askForVerdict:o,tryToAsk:n,
+const isVerdict=e=>e!==undefined&&e.status!==429;function cacheChangesOver(e){const{askForVerdict:a,tryToAsk:n,
 hasNodes:i,inBackground:s,onReset:t,standIn:c,warn:u}=e;const l=new Map;const d=new Map;const f=new Map;let r={dueAt:0};
-const a=makePlaces(repairRequestsMax,repairTime);const h=makePlaces(repairRequestsMax,repairTime);let p=0;let m=0;t((
-)=>{l.clear();d.forEach(end);stopTimer(r.timer);r={dueAt:0}});const y=e=>e.leaseName?h:a;const w=e=>d.get(nameOfRepair(e
-))===e;const g=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const b=(e,t)=>o("DELETE",e,{
+const o=makePlaces(repairRequestsMax,repairTime);const h=makePlaces(repairRequestsMax,repairTime);let p=0;let m=0;t((
+)=>{l.clear();d.forEach(end);stopTimer(r.timer);r={dueAt:0}});const y=e=>e.leaseName?h:o;const w=e=>d.get(nameOfRepair(e
+))===e;const g=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const b=(e,t)=>a("DELETE",e,{
 patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});const O=(e,t)=>n("DELETE",`${e}/refresh`,{
 headers:{[leaseField]:t},insist:true});async function giveBackByName(e,t,n){const s={headers:{[leaseField]:t},
-insist:true,signal:n};const r=await o("GET",`${e}?refresh=1s`,s);const a=r?.headers.get(leaseField);return a?O(e,a):r}
+insist:true,signal:n};const r=await a("GET",`${e}?refresh=1s`,s);const o=r?.headers.get(leaseField);return o?O(e,o):r}
 async function change(e,t,n){maybeResume();const s=++m;const r=l.get(e)??{count:0,sets:new Map,succeeded:0};l.set(e,r);
-r.count++;if(t){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const a=await n();const o=l.get(e)!==r;if(!isVerdict(
-a)&&!o&&s>r.succeeded)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);
+r.count++;if(t){r.sets.set(s,clock());d.get(e)?.endRequest?.()}try{const o=await n();const a=l.get(e)!==r;if(!isVerdict(
+o)&&!a&&s>r.succeeded)maybeRepair(e,s);if(!o||o.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);
 const i=d.get(e);if(i&&i.failed<s)end(i);return true}finally{r.count--;r.sets.delete(s);if(!r.count&&l.get(e)===r
 )l.delete(e)}}function maybeRepair(e,t){if(c()||!i())return;const n=clock();const s={path:e,failed:t,
 dueAt:n+repairPauseMin,until:n+repairTime};const r=d.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt
 ,r.dueAt);end(r)}if(!maybeBegin(s,repairsMax)){return u(
-`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}const a=e.split("?")[1];
-if(a!==undefined)f.set(e,new URLSearchParams(a).get("prefix")??"")}function maybeBegin(e,t){if(d.size>=t)return false;
+`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}const o=e.split("?")[1];
+if(o!==undefined)f.set(e,new URLSearchParams(o).get("prefix")??"")}function maybeBegin(e,t){if(d.size>=t)return false;
 d.set(nameOfRepair(e),e);s(run(e));return true}async function run(t){const e=after(repairTime,()=>noteLate(t));const n=(
 )=>w(t)&&!t.isLate;try{for(let e=repairPauseMin*2;n();e=Math.min(e*2,repairPauseMax)){await waitUntilDue(t);const s=n(
 )&&await Promise.resolve(y(t).take(t)).catch(()=>undefined);if(t.leaseName&&clock()>=t.until)end(t);if(s)await tryOnce(t
@@ -297,65 +297,65 @@ stopTimer(r.timer);const e=r={dueAt:0};while(r===e){const n=[...d.values()].filt
 repairRequestsMax);e.dueAt=n.length?clock()+repairTime:0;if(!n.length)return;await Promise.allSettled(n.map(tryOnce));
 const s=n.filter(w);for(const t of s){d.delete(t.path);d.set(t.path,t)}if(s.length===n.length&&r===e)planSweep()}}
 function interrupt(e){e.endRequest?.();e.endPause?.();y(e).dismiss(e,"the repair has ended")}function end(e){if(!w(e)
-)return;d.delete(nameOfRepair(e));f.delete(e.path);interrupt(e)}return{put:(e,t,n)=>change(e,true,()=>o("PUT",
+)return;d.delete(nameOfRepair(e));f.delete(e.path);interrupt(e)}return{put:(e,t,n)=>change(e,true,()=>a("PUT",
 `${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>b(e)),giveBack:O,mayBeOutdated(t){maybeResume();
 if(!d.size)return false;return d.has(`/v1/cache/${segment(t)}`)||[...f.values()].some(e=>`${t}`.startsWith(e))},
 giveBackLater(e,t){maybeBegin({path:e,leaseName:t,failed:0,dueAt:clock(),until:clock()+repairTime},leaseRepairsMax)}}}
 const loadTimeDefault="20s";const loadTimeMax=6e5;const loadWaitMax=6e4;const fullWaitShare=.9;const slowKeysMax=1e3;
 const recentLoadsMax=5;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;let loadCount=0;
-function cacheOver(e,a){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:o,warn:c}=e;const t=readsOver(e);
+function cacheOver(e,o){const{tryToAsk:h,inBackground:p,handOverOrFinish:u,hasNodes:a,warn:c}=e;const t=readsOver(e);
 const m=cacheChangesOver(e);const r=new Map;let i=0;const l=new Map;const d=new Map;let f=0;e.onReset(hasChanged);
 e.invalidationListeners.push(hasChanged);function forget(e){i-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,
-t,n){forget(e);r.set(e,{text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});i+=t.length;for(const s of r.keys()){if(
+t,n){forget(e);r.set(e,{text:t,until:clock()+(a()?Math.min(n,memoryTime):n)});i+=t.length;for(const s of r.keys()){if(
 i<=memoryMax)break;forget(s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}
 function rememberAnswer(e,{headers:t,text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,
 s===undefined?Infinity:Number(s)*1e3)}const y=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);
 function warnOfOptions(e,t,n){try{checkOptions(e,t,n)}catch(e){c(describe(e).message)}}function readOptions(t,e,n){
 warnOfOptions(t,n,t==="set"?"ttl stale tags":"ttl stale tags loadTime");try{const s=inMilliseconds(n.ttl??Infinity,"ttl"
 );const r=inMilliseconds(n.stale??0,"stale");if(s<=0)throw new Error(`ttl: ${n.ttl} is over at once`);
-const a=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(a<=0||a>loadTimeMax){throw new Error(
-`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const o=[s<Infinity&&`ttl=${spanText(s)}`,
+const o=inMilliseconds(n.loadTime??loadTimeDefault,"loadTime");if(o<=0||o>loadTimeMax){throw new Error(
+`loadTime: expected more than 0 and up to 10 minutes, got ${n.loadTime}`)}const a=[s<Infinity&&`ttl=${spanText(s)}`,
 s<Infinity&&r>0&&`stale=${spanText(Math.min(r,3650*864e5))}`,n.tags?.length&&`tags=${[n.tags].flat().map(segment)}`];
-return{ttl:s,loadTime:Math.max(a,...d.get(e)??[]),loadTimeMin:a,query:o.filter(e=>e).join("&")}}catch(e){c(
+return{ttl:s,loadTime:Math.max(o,...d.get(e)??[]),loadTimeMin:o,query:a.filter(e=>e).join("&")}}catch(e){c(
 `${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true,c).text
 }catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const w=(e,t)=>m.giveBack(
 `/v1/cache/${segment(e)}`,t);async function giveBackUnknown(e,t,n){const s=await Promise.all(n);if(s.every(
 e=>e&&e.status<500))return;m.giveBackLater(`/v1/cache/${segment(e)}`,t)}function learnLoadTime(e,t,{loadTimeMin:n}){
 const s=Math.min(Math.ceil(2*t),loadTimeMax);const r=[...d.get(e)??[],s].slice(-recentLoadsMax);d.delete(e);if(Math.max(
-...r)<=n)return;d.set(e,r);for(const a of d.keys()){if(d.size<=slowKeysMax)break;d.delete(a)}}async function store(e,t,n
-,s,r){const a=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});
-if(!a)await w(e,s);if(a?.status===409&&r>=n.loadTime){const o=`its load took ${Math.round(r
+...r)<=n)return;d.set(e,r);for(const o of d.keys()){if(d.size<=slowKeysMax)break;d.delete(o)}}async function store(e,t,n
+,s,r){const o=await h("PUT",`/v1/cache/${segment(e)}?${n.query}`,{body:t,patience:storeTime,headers:{[leaseField]:s}});
+if(!o)await w(e,s);if(o?.status===409&&r>=n.loadTime){const a=`its load took ${Math.round(r
 )} ms, and had ${n.loadTime} ms`;const i=r<loadTimeMax?"set loadTime":"compute it in a job, and store it with set";c(
-`the value of '${e}' was not cached: ${o}; ${i}`,"late value")}}async function loadAndStore(e,t,n,s){const r=f;
-const a=clock();let o;try{const c=await t();if(returnedError(c))return()=>c;o=textOf(c);if(o===undefined)return()=>c
-}finally{if(s&&o===undefined)await u(w(e,s))}const i=clock()-a;learnLoadTime(e,i,n);if(f===r)remember(e,o,n.ttl);if(s
-)await u(store(e,o,n,s,i));return()=>decode(o)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
-)();const a=returnedError(r);if(a)throw a;if(r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await h(
-"DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{
-await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(
+`the value of '${e}' was not cached: ${a}; ${i}`,"late value")}}async function loadAndStore(e,t,n,s){const r=f;
+const o=clock();let a;try{const c=await t();if(returnedError(c))return()=>c;a=textOf(c);if(a===undefined)return()=>c
+}finally{if(s&&a===undefined)await u(w(e,s))}const i=clock()-o;learnLoadTime(e,i,n);if(f===r)remember(e,a,n.ttl);if(s
+)await u(store(e,a,n,s,i));return()=>decode(a)}async function replace(e,t,n,s){try{const r=(await loadAndStore(e,t,n,s)
+)();const o=returnedError(r);if(o)throw o;if(r!==undefined)return}catch(o){if(!isNotFound(o))throw o}forget(e);await h(
+"DELETE",`/v1/cache/${segment(e)}`,{patience:1e3})}async function refresh(e,t,n,s){const r=o.beginLoad(e);try{
+await replace(e,t,n,s);r.succeed()}catch(e){r.fail(e);throw e}}async function loadInForeground(e,t){const n=o.beginLoad(
 e);const s=await t();if(!returnedError(s))n.succeed();return s}function recallOrLoad(e,t,n){const s=recall(e);if(
 s===undefined)return loadAndStore(e,()=>loadInForeground(e,t),n);return Promise.resolve(()=>decode(s))}
 async function findOrLoad(n,e,t){if(m.mayBeOutdated(n))return recallOrLoad(n,e,t);const s=[];function onGivenUp(e){
 s.push(e);p(e.then(async e=>{const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}const r=`/v1/cache/${segment(n
-)}?refresh=${spanText(t.loadTime)}`;const a=`${performance.timeOrigin}-${performance.now()}-${++loadCount}`;const o={[
-leaseField]:a};let i=await y(n)??await h("GET",r,{headers:o,onGivenUp:onGivenUp});let c=t.loadTime;while(
+)}?refresh=${spanText(t.loadTime)}`;const o=`${performance.timeOrigin}-${performance.now()}-${++loadCount}`;const a={[
+leaseField]:o};let i=await y(n)??await h("GET",r,{headers:a,onGivenUp:onGivenUp});let c=t.loadTime;while(
 c>0&&i?.status===404&&!i.headers.has(leaseField)&&!s.length){const[l,d]=[Math.min(c,loadWaitMax),clock()];i=await h(
-"GET",`${r}&wait=${spanText(l)}`,{headers:o,wait:l,onGivenUp:onGivenUp});c=clock()-d>=l*fullWaitShare?c-l:0}if(
-!i&&s.length)p(giveBackUnknown(n,a,s));if(!i)return recallOrLoad(n,e,t);const u=i.headers.get(leaseField);if(
+"GET",`${r}&wait=${spanText(l)}`,{headers:a,wait:l,onGivenUp:onGivenUp});c=clock()-d>=l*fullWaitShare?c-l:0}if(
+!i&&s.length)p(giveBackUnknown(n,o,s));if(!i)return recallOrLoad(n,e,t);const u=i.headers.get(leaseField);if(
 i.status===200&&!m.mayBeOutdated(n)){const{text:f}=i;rememberAnswer(n,i);if(u)p(refresh(n,e,t,u));return()=>decode(f)}
-return loadAndStore(n,()=>loadInForeground(n,e),t,u)}function share(e,t,n,s=false){const r=l.get(e);const a=(r?.until??0
-)-clock();if(r&&a>0&&!isBuilding()){const i=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?i:within(a+10,i
-,()=>share(e,t,n,true))}const o=n().finally(()=>{if(l.get(e)?.found===o)l.delete(e)});l.set(e,{found:o,until:clock()+t})
-p(o.catch(()=>undefined));return o}function hasChanged(e){f++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);
+return loadAndStore(n,()=>loadInForeground(n,e),t,u)}function share(e,t,n,s=false){const r=l.get(e);const o=(r?.until??0
+)-clock();if(r&&o>0&&!isBuilding()){const i=r.found.catch(e=>isSignal(e)?n():Promise.reject(e));return s?i:within(o+10,i
+,()=>share(e,t,n,true))}const a=n().finally(()=>{if(l.get(e)?.found===a)l.delete(e)});l.set(e,{found:a,until:clock()+t})
+p(a.catch(()=>undefined));return a}function hasChanged(e){f++;for(const t of e===undefined?[...r.keys()]:[e])forget(t);
 if(e===undefined)l.clear();else l.delete(e)}async function readIfCurrent(e){if(m.mayBeOutdated(e))return undefined;
 const t=await y(e)??await h("GET",`/v1/cache/${segment(e)}`);return m.mayBeOutdated(e)?undefined:t}
-async function remove(e,t){const n=await m.remove(e);hasChanged(t);return n||!o()}return{async cacheWithRefresh(e,t,n={}
+async function remove(e,t){const n=await m.remove(e);hasChanged(t);return n||!a()}return{async cacheWithRefresh(e,t,n={}
 ){if(isAmbiguousKey(e)){warnOfKeys("cacheWithRefresh caches nothing",[e],c);return t()}const s=readOptions(
 "cacheWithRefresh",e,n);return s?(await share(e,s.loadTime,()=>findOrLoad(e,t,s)))():t()},async get(e){warnOfKeys("get",
 [e],c);const t=await readIfCurrent(e);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
 const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){warnOfKeys("set",[e],c
-);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined)return false;const a=await m.put(
-`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return a||!o()},del(e){warnOfKeys("del",[e],c);
+);const s=readOptions("set",e,n);const r=textOf(t);if(!s||r===undefined)return false;const o=await m.put(
+`/v1/cache/${segment(e)}`,s.query,r);hasChanged(e);remember(e,r,s.ttl);return o||!a()},del(e){warnOfKeys("del",[e],c);
 return remove(`/v1/cache/${segment(e)}`,e)},async invalidate(e){warnOfOptions("invalidate",e,"tag prefix");warnOfKeys(
 "invalidate",[e.tag,e.prefix].flat(),c);const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];
 const n=e.tag===undefined?[t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(
@@ -371,40 +371,40 @@ return{...messagingSpan("process",e.type,e.queue,t),from:e.trace}}function guard
 }catch{}}return{set:(e,t)=>ignoreErrors(()=>n?.set(e,t)),fail:e=>ignoreErrors(()=>n?.fail(e))}}async function runInSpan(
 e,t){const n=tracerHome[tracerKey];let s;const r=e=>s??=t(guardSpan(e));try{if(n)await n.span(e,r)}catch{}return r()}
 class StepSpans{open=new Map;failure;async runStep(e,n){if(!tracerHome[tracerKey])return n();let s;let t=()=>undefined;
-const r=new Promise(e=>{t=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const o=runInSpan(a,
+const r=new Promise(e=>{t=e});const o={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const a=runInSpan(o,
 e=>{s=n();const t=s.catch(e=>{if(!isRetry(e))throw e});return Promise.race([t,r.then(()=>this.failure&&e.fail(
-this.failure.error))])}).catch(()=>undefined);this.open.set(o,t);await o;this.open.delete(o);return s}async endAll(e){
+this.failure.error))])}).catch(()=>undefined);this.open.set(a,t);await a;this.open.delete(a);return s}async endAll(e){
 this.failure=e;for(const t of this.open.values())t();await Promise.all(this.open.keys())}}
 const traceparentForm=/^[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})/;function extractContext(e,t){
-const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,a]=traceparentForm.exec(t.traceparent??"")??[];if(
+const n=e.propagation.extract(e.ROOT_CONTEXT,t);const[,s,r,o]=traceparentForm.exec(t.traceparent??"")??[];if(
 !s||e.trace.getSpanContext(n)?.traceId===s)return n;return e.trace.setSpanContext(n,{traceId:s,spanId:r,
-traceFlags:parseInt(a,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(t.tracestate)}})}
+traceFlags:parseInt(o,16),isRemote:true,...t.tracestate&&{traceState:e.createTraceState?.(t.tracestate)}})}
 function openTelemetryTracer(d){return{context(){const e={};d.propagation.inject(d.context.active(),e);return e},span({
-kind:e,name:t,attributes:n,from:s},r){const a=e==="process";const o=!a?d.context.active():s?extractContext(d,s
-):d.ROOT_CONTEXT;const i=a?[o,d.context.active()].map(e=>d.trace.getSpanContext(e)):[];const c={
+kind:e,name:t,attributes:n,from:s},r){const o=e==="process";const a=!o?d.context.active():s?extractContext(d,s
+):d.ROOT_CONTEXT;const i=o?[a,d.context.active()].map(e=>d.trace.getSpanContext(e)):[];const c={
 send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL};const u=i.filter(Boolean).map(e=>({
-context:e}));const l={kind:c[e],attributes:n,links:u,...a&&!s&&{root:true}};return d.trace.getTracer("tribe"
-).startActiveSpan(t,l,o,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
+context:e}));const l={kind:c[e],attributes:n,links:u,...o&&!s&&{root:true}};return d.trace.getTracer("tribe"
+).startActiveSpan(t,l,a,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
 return r({set:(e,t)=>n.setAttribute(e,t),fail:fail}).catch(e=>{fail(e);throw e}).finally(()=>n.end())})}}}
 const sentryErrorStatus=2;function sentryTracer(c){return{context:()=>c.getTraceData(),span({kind:e,name:t,attributes:n,
-from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const o=()=>c.startSpan({name:t,
-op:a,attributes:n},n=>r({set:(e,t)=>n.setAttribute(e,t),fail:()=>n.setStatus({code:sentryErrorStatus})}));if(
-e!=="process")return o();const i=()=>c.continueTrace({sentryTrace:s["sentry-trace"],baggage:s.baggage},o);
-return c.withIsolationScope(()=>c.startNewTrace(s?.["sentry-trace"]?i:o))}}}const debounceWaitMax=3e4;
+from:s},r){const o={send:"queue.publish",process:"queue.process",step:"function"}[e];const a=()=>c.startSpan({name:t,
+op:o,attributes:n},n=>r({set:(e,t)=>n.setAttribute(e,t),fail:()=>n.setStatus({code:sentryErrorStatus})}));if(
+e!=="process")return a();const i=()=>c.continueTrace({sentryTrace:s["sentry-trace"],baggage:s.baggage},a);
+return c.withIsolationScope(()=>c.startNewTrace(s?.["sentry-trace"]?i:a))}}}const debounceWaitMax=3e4;
 const debounceCallsMax=1e5;class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s??{
-sentAt:clock(),replaces:[],waiting:[]};this.lines.set(e,r);const a=s?await this.waitIn(e,r,t):{replaces:r.replaces};if(
-"error"in a)throw a.error;if("answer"in a)return a.answer;const o=()=>r.replaces===a.replaces;try{const i=await n();
-const c={id:i.id,duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:i}));return a.replaces.length?c:i
-}catch(e){if(!o())throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e
-}finally{if(o())this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
+sentAt:clock(),replaces:[],waiting:[]};this.lines.set(e,r);const o=s?await this.waitIn(e,r,t):{replaces:r.replaces};if(
+"error"in o)throw o.error;if("answer"in o)return o.answer;const a=()=>r.replaces===o.replaces;try{const i=await n();
+const c={id:i.id,duplicate:true};o.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:i}));return o.replaces.length?c:i
+}catch(e){if(!a())throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...o.replaces,...r.waiting];throw e
+}finally{if(a())this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
 t.waiting.length>=debounceCallsMax&&s()>0){throw new TribeError(
 `${debounceCallsMax} calls with this debounce key are already waiting`)}const r=new Promise(e=>{t.waiting.push({
-options:n,wake:e})});for(;;){if(s()<=0){const o=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
-this.failOlderCalls(t,new TribeError(o));this.wakeNext(e,t)}const a=await within(s(),r,()=>undefined);if(a)return a}}
+options:n,wake:e})});for(;;){if(s()<=0){const a=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
+this.failOlderCalls(t,new TribeError(a));this.wakeNext(e,t)}const o=await within(s(),r,()=>undefined);if(o)return o}}
 failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.length-1;while(s!==undefined&&t[r-1
-]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
+]?.options===s)r--;for(const o of[...e,...t.splice(0,r)])o.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
 ]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
-const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const sequenceHeartbeat=5e3;
+const o=t.replaces.pop();if(o)o.wake({replaces:t.replaces});else this.lines.delete(e)}}const sequenceHeartbeat=5e3;
 const timeLeftOf=e=>e.aliveAt+debounceWaitMax-clock();const stalledError=()=>new TribeError(
 `A call for this sequence had no answer in ${debounceWaitMax} ms`);function keepPlace(e){if(timeLeftOf(e)<=0
 )throw stalledError();e.aliveAt=clock()}function unsentError({error:{message:e,status:t,code:n}}){return new TribeError(
@@ -412,10 +412,10 @@ const timeLeftOf=e=>e.aliveAt+debounceWaitMax-clock();const stalledError=()=>new
 isBusy(e){return this.lineOf(e)!==undefined}async send(e,t){if(!e.length)return t(()=>undefined);const n=new Map(e.map(
 e=>[e,this.lineOf(e)]));const s=new Set([...n.values()].flatMap(e=>e?.last??[]));if([...n.values()].some(
 e=>e&&e.length>=debounceCallsMax)){throw new TribeError(
-`${debounceCallsMax} calls for this sequence are already waiting`)}let r;const a=new Promise(e=>{r=e});const o={
-number:++this.callCount,aliveAt:clock(),ended:a};const i=[...n].map(([e,t])=>({key:e,line:this.join(e,t,o)}));let c;try{
-if(s.size)c=await this.waitForAll(s,o);if(c)throw unsentError(c);return await t(()=>keepPlace(o))}catch(e){if(isPassing(
-e))c??=this.outageOf(e);throw e}finally{for(const{key:u,line:l}of i){l.length--;if(this.lines.get(u)?.last===o
+`${debounceCallsMax} calls for this sequence are already waiting`)}let r;const o=new Promise(e=>{r=e});const a={
+number:++this.callCount,aliveAt:clock(),ended:o};const i=[...n].map(([e,t])=>({key:e,line:this.join(e,t,a)}));let c;try{
+if(s.size)c=await this.waitForAll(s,a);if(c)throw unsentError(c);return await t(()=>keepPlace(a))}catch(e){if(isPassing(
+e))c??=this.outageOf(e);throw e}finally{for(const{key:u,line:l}of i){l.length--;if(this.lines.get(u)?.last===a
 )this.lines.delete(u)}r({outage:c})}}lineOf(e){const t=this.lines.get(e);return t&&timeLeftOf(t.last)>0?t:undefined}
 join(e,t,n){const s=t??{last:n,length:0};s.last=n;s.length++;this.lines.set(e,s);return s}async waitForAll(e,t){let n;
 for(const s of e){const r=()=>timeLeftOf(s)<=0?{outage:this.outageOf(stalledError())}:undefined;let e;while(!e){
@@ -423,11 +423,11 @@ e=await within(Math.min(timeLeftOf(s),sequenceHeartbeat),s.ended,r);keepPlace(t)
 e.outage&&t.number<=e.outage.lastCall)n??=e.outage}return n}outageOf(e){return{error:e,lastCall:this.callCount}}}
 const batchJobsMax=1e3;const batchBytesMax=3<<20;const batchSettlementsMax=200;const reportLengthMax=128<<10;
 function splitIntoBatches(e){const t=[];const n=new Map;for(const s of e){const r=(new TextEncoder).encode(s.text
-).length;const a=n.get(s.queue);const o=a&&a.jobs.length<batchJobsMax&&a.bytes+r<=batchBytesMax;if(o&&a.jobs[0
-].isTraced===s.isTraced){a.jobs.push(s);a.bytes+=r}else{const i=[s];t.push(i);n.set(s.queue,{jobs:i,bytes:r})}}return t}
-function settlerOver(a){const s=[];let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){
-const r=a(`/v1/jobs/${segment(e)}/${t}`,n);s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{(
-{results:r}=await a("/v1/jobs/settle",{settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(
+).length;const o=n.get(s.queue);const a=o&&o.jobs.length<batchJobsMax&&o.bytes+r<=batchBytesMax;if(a&&o.jobs[0
+].isTraced===s.isTraced){o.jobs.push(s);o.bytes+=r}else{const i=[s];t.push(i);n.set(s.queue,{jobs:i,bytes:r})}}return t}
+function settlerOver(o){const s=[];let r=false;function sendAlone({settlement:{id:e,outcome:t,...n},resolve:s}){
+const r=o(`/v1/jobs/${segment(e)}/${t}`,n);s(r);return r.catch(()=>undefined)}async function sendTogether(e){let r;try{(
+{results:r}=await o("/v1/jobs/settle",{settlements:e.map(e=>e.settlement)}))}catch(t){if(isPassing(t))return e.forEach(
 e=>e.reject(t))}e.forEach((e,t)=>{const{status:n=0,problem:s}=r?.[t]??{};if(n===200)e.resolve();else if(isLeaseOver({
 status:n}))e.reject(problemOf({status:n,text:JSON.stringify(s)}));else void sendAlone(e)})}function takeBatch(){let t=0;
 const e=s.slice(0,batchSettlementsMax).findIndex(e=>(t+=JSON.stringify(e.settlement).length)>reportLengthMax);
@@ -441,12 +441,16 @@ r=true})}const resultMax=65536;const isDropped=e=>e?.$tribe==="dropped";const wh
 )??"null";const s=(new TextEncoder).encode(n).length;if(s>resultMax)return dropResult({bytes:s,limit:resultMax},t);
 reportLosses(e,t);return JSON.parse(n)}catch(e){return dropResultFor(e,t)}}function guardResult(e){const t=Object(e
 ).result;if(!isDropped(t))return e;const n={...e};return Object.defineProperties(e,{result:{get(){throw new TribeError(
-`The job's result was not kept: ${whyDropped(t)}`,0,"result_dropped")}},toJSON:{value:()=>n}})}const restartTime=2e3;
-const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
-const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const nameBytesMax=512;
-const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue","type","state","tag",
-"parent","sequence"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(
-new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+`The job's result was not kept: ${whyDropped(t)}`,0,"result_dropped")}},toJSON:{value:()=>n}})}function wholeCostOf(e,
+t="limit.cost"){if(typeof e==="number"&&e>=0&&e<Infinity)return Math.ceil(e);throw optionError(
+`${t} must be a number from 0, and not ${typeof e==="number"?e:typeof e}`)}function withWholeCosts(e){const{limit:t,
+onComplete:n,onDead:s}=e;return{...e,...t?.cost!=null&&{limit:{...t,cost:wholeCostOf(t.cost)}},...n&&{
+onComplete:withWholeCosts(n)},...s&&{onDead:withWholeCosts(s)}}}const restartTime=2e3;const familyCancelTime=24e4;
+const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t}
+)=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;
+const spawnJobsMax=1e3;const listFilters=["queue","type","state","tag","parent","sequence","key"];
+const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
+).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t,n=t){const{text:s
 }=encode(e,true,t,n);return s===undefined?undefined:JSON.parse(s)}
 const awaitsUpgrade=e=>e instanceof TribeError&&e.code==="upgrade_pending";function uniqueOf(e){if(
@@ -456,14 +460,14 @@ e){return{...e,for:spanText(inMilliseconds(e.for,"debounce.for")),...e.max!=null
 "debounce.max"))}}}const sequenceKeyOf=({sequence:e})=>typeof e==="object"?e?.key:e;function sequenceLineOf(e){
 return e.sequence==null?undefined:JSON.stringify([e.queue??"default",sequenceKeyOf(e)])}function refuseSequence(e,t){if(
 Object(t).sequence!=null)throw optionError(`${e} cannot have a sequence`)}function jobOf(e,t,n,s){const{delay:r,
-unique:a,debounce:o,expiresIn:i,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError(
-"runAt is an invalid Date");if((o??c.replace)!=null)refuseSequence("A job with debounce or replace",c);for(const p of[
+unique:o,debounce:a,expiresIn:i,...c}=n;if(c.runAt instanceof Date&&Number.isNaN(+c.runAt))throw optionError(
+"runAt is an invalid Date");if((a??c.replace)!=null)refuseSequence("A job with debounce or replace",c);for(const p of[
 c.onComplete,c.onDead])refuseSequence("A follow-up",p);const{text:u,hasTypes:l}=encode(t,false,s,refuse);
-const d=l||o!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c,c.onComplete,c.onDead
-].map(e=>e?.limit?.key);const h=[Object(a).key??a,o?.key,c.replace,sequenceKeyOf(c)];checkKeys(`the job '${e}'`,[...h,f,
-c.tags]);return{type:e,payload:t,...c,...d&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]},
-...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{unique:uniqueOf(a)},
-...o!=null&&{debounce:debounceOf(o)},...i!=null&&{expiresIn:spanText(inMilliseconds(i,"expiresIn"))}}}
+const d=l||a!=null||c.replace!=null;reportLosses([c.onComplete,c.onDead],s,refuse);const f=[c,c.onComplete,c.onDead
+].map(e=>e?.limit?.key);const h=[Object(o).key??o,a?.key,c.replace,sequenceKeyOf(c)];checkKeys(`the job '${e}'`,[...h,f,
+c.tags]);return{type:e,payload:t,...withWholeCosts(c),...d&&{payload:JSON.parse(u??"null"),tags:[...c.tags??[],typedTag]
+},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...o!==undefined&&{unique:uniqueOf(o)},
+...a!=null&&{debounce:debounceOf(a)},...i!=null&&{expiresIn:spanText(inMilliseconds(i,"expiresIn"))}}}
 const sentKeyOf=e=>String(e).replace(/[^ -~]+/g,segment).trim();const fillerKeyEnd=".tribe-filler";
 const idempotencyHeader=e=>({"Idempotency-Key":sentKeyOf(e||newKey())});const enqueuedOf=({id:e,duplicate:t})=>({id:e,
 duplicate:t===true});const stateTimeIn=e=>e.runAt??e.readyAt??e.finishedAt;const isDue=({state:e}
@@ -475,51 +479,51 @@ typeof t==="number"||t==null)return{};checkOptions(e,t,n);return t}function retr
 "from needs the name of a step");return{force:s??t===false,from:r}}const scheduledJobOf=([e,t,n])=>typeof e==="object"?{
 ...e,...t}:{...n,type:e,payload:t};async function keepTrying(e,n,{isLasting:s,signal:r}={}){for(let t=100;;t=Math.min(
 t*2,2e3)){try{return await e()}catch(e){if(!isPassing(e)||awaitsUpgrade(e)||s?.(e))throw e;if(clock()+t>n||r?.aborted
-)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:o,onReset:e}){const i=new Set;e(()=>i.clear(
-));async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};const a=s.method??(r?"POST":"GET");
-return keepTrying(async()=>{const e=await o(a,t,{patience:5e3,...s,...r,insist:true});if(e.status>=300)throw problemOf(e
+)throw e}await sleep(t*(.5+Math.random()/2))}}function jobRequestsOver({ask:a,onReset:e}){const i=new Set;e(()=>i.clear(
+));async function insist(t,e,n,s={}){const r=e&&{body:JSON.stringify(e)};const o=s.method??(r?"POST":"GET");
+return keepTrying(async()=>{const e=await a(o,t,{patience:5e3,...s,...r,insist:true});if(e.status>=300)throw problemOf(e
 );return JSON.parse(e.text||"{}")},n,s)}const c=e=>i.has(e);async function askQueue(t,e,n,s,r=false){try{
-const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);i.delete(t);return a}catch(e){if(isPassing(e
+const o=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);i.delete(t);return o}catch(e){if(isPassing(e
 )&&!awaitsUpgrade(e))i.add(t);throw e}}return{insist:insist,askQueue:askQueue,hasOutage:c}}function jobsOver({warn:p,
 standIn:m},{insist:y,askQueue:u,hasOutage:i}){const r=(e,t,n)=>y(e,t,clock()+restartTime,n).catch(e=>{if(
 e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});const c=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e
 )}${t}`,n,{wait:s});const s=async e=>e?c(e,""):null;const w=(e,t="default")=>`/v1/queues/${segment(t
 )}/schedules/${segment(e)}`;const l=new DebounceOrder;const d=new SequenceOrder;function post(e,t,n,s,r){const{
-idempotencyKey:a,trace:o}=s;const i=`${e}${a?"":"?keyFor=10m"}`;const c={...idempotencyHeader(a),...o};return u(t,i,n,{
+idempotencyKey:o,trace:a}=s;const i=`${e}${o?"":"?keyFor=10m"}`;const c={...idempotencyHeader(o),...a};return u(t,i,n,{
 headers:c},r)}async function add(e,t,n,s){return enqueuedOf(await post("/v1/jobs",e,t,n,s))}function prepare({type:e,
-payload:t,idempotencyKey:n,trace:s,...r},a){const o=JSON.stringify(jobOf(e,t,r,p));checkKeys(`the job '${e}'`,[n]);
-const i=r.queue??"default";return{index:a,type:e,queue:i,text:o,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(
-r)}}function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const a=e.map(e=>JSON.parse(e.text));
-const o=e.some(e=>e.idempotencyKey)&&e.map(e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(
-sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(a.length===1)return[await add(n,a[0],e)
-];const{results:t}=o?await u(n,"/v1/jobs/batch",{jobs:a,keys:o},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:a
+payload:t,idempotencyKey:n,trace:s,...r},o){const a=JSON.stringify(jobOf(e,t,r,p));checkKeys(`the job '${e}'`,[n]);
+const i=r.queue??"default";return{index:o,type:e,queue:i,text:a,idempotencyKey:n,isTraced:s!==false,line:sequenceLineOf(
+r)}}function addBatch(e){const{type:t,queue:n,idempotencyKey:s,isTraced:r}=e[0];const o=e.map(e=>JSON.parse(e.text));
+const a=e.some(e=>e.idempotencyKey)&&e.map(e=>sentKeyOf(e.idempotencyKey||newKey()+fillerKeyEnd));return runInSpan(
+sendSpanOf(t,n),async()=>{const e={idempotencyKey:s,trace:r?traceHeader():{}};if(o.length===1)return[await add(n,o[0],e)
+];const{results:t}=a?await u(n,"/v1/jobs/batch",{jobs:o,keys:a},{headers:e.trace}):await post("/v1/jobs/batch",n,{jobs:o
 },e);return t.map(enqueuedOf)})}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));
-const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);const a=n.idempotencyKey?undefined:JSON.stringify({...s,
-payload:undefined});const o=!i(e);return l.send(r,a,()=>add(e,s,n,o))}async function listPage(e){const t=await y(
+const r=JSON.stringify([e,s.type,s.debounce?.key??s.replace]);const o=n.idempotencyKey?undefined:JSON.stringify({...s,
+payload:undefined});const a=!i(e);return l.send(r,o,()=>add(e,s,n,a))}async function listPage(e){const t=await y(
 `/v1/jobs?${e}`,undefined,clock()+restartTime);if(!t.missing?.length)return t;throw new TribeError(
 "listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e,
 t){let n;const s=()=>clock()>(n??=clock())+familyRepeatTime;const r=`/v1/jobs/${segment(e)}/cancel${queryOf({
-children:true,force:t})}`;const a=await y(r,{},Infinity,{wait:familyCancelTime,isLasting:s}).catch(e=>{if(
-e?.status===404)return null;throw e});return a!==null&&(a.state==="cancelled"||a.cancelledChildren>0)}
+children:true,force:t})}`;const o=await y(r,{},Infinity,{wait:familyCancelTime,isLasting:s}).catch(e=>{if(
+e?.status===404)return null;throw e});return o!==null&&(o.state==="cancelled"||o.cancelledChildren>0)}
 async function cancel(e,t,n){if(t&&(await s(e))?.children)return cancelFamily(e,n);return await c(e,`/cancel${queryOf({
 children:t?undefined:false,force:n})}`,{})!==null}async function hasGoneOn(e,t){const n=await s(e);if(
 !n||n.state===t.state&&stateTimeIn(n)===stateTimeIn(t))return false;return!n.expired&&!n.replaced&&!(isDue(n)&&n.startBy
-)}async function*stepThroughTagged(e,{tag:t,queue:n},s,r=""){const a=`/v1/jobs/${e}?tag=${segment(t
-)}${n?`&queue=${segment(n)}`:""}${r}`;let o=false;for(let e="";e!=null;){const i=await y(a+(e&&`&cursor=${segment(e)}`),
-s,clock()+restartTime);yield i;o||=i.missing?.length>0;e=i.next}if(o)throw new TribeError(
+)}async function*stepThroughTagged(e,{tag:t,queue:n},s,r=""){const o=`/v1/jobs/${e}?tag=${segment(t
+)}${n?`&queue=${segment(n)}`:""}${r}`;let a=false;for(let e="";e!=null;){const i=await y(o+(e&&`&cursor=${segment(e)}`),
+s,clock()+restartTime);yield i;a||=i.missing?.length>0;e=i.next}if(a)throw new TribeError(
 `Some queues could not be searched for the tag '${t}'`,503,"no_quorum")}async function notifyTagged(e,t){const n=[];
 for await(const r of stepThroughTagged("notify",e,t))n.push(r);const s=n.some(e=>e.unfinished>0);return n.some(e=>(
-s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{idempotencyKey:s,trace:r,...n}={}){const a=jobOf(e,t,n,p);
-checkKeys(`the job '${e}'`,[s]);const o=n.queue??"default";const i=(n.debounce??n.replace)!=null&&!m()?addDebounced:add;
-const c=n=>runInSpan(sendSpanOf(e,o),async e=>{const t=await i(o,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});
-e.set("messaging.message.id",t.id);return t});const u=sequenceLineOf(n);if(!u||m()&&!d.isBusy(u))return c(a);
-const l=JSON.parse(JSON.stringify(a));return d.send([u],()=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);
-const a=[];let o=[];await d.send(r.flatMap(e=>e.line??[]),async e=>{for(const t of splitIntoBatches(r)){e();
-const n=await addBatch(o=t);o.forEach(({index:e},t)=>{a[e]=n[t]})}}).catch(n=>{if(!(n instanceof TribeError))throw n;
-const s=r.map(({index:e})=>a[e]?.id??null);o.forEach(({index:e},t)=>{s[e]??=n.ids?.[t]??null});throw Object.assign(n,{
-ids:s})});return a},async schedule(e,t,...n){const{type:s,payload:r,queue:a,timeZone:o,misfire:i,overlap:c,
+s?e.notified:e.notifiedFinished)>0)}return{async enqueue(e,t,{idempotencyKey:s,trace:r,...n}={}){const o=jobOf(e,t,n,p);
+checkKeys(`the job '${e}'`,[s]);const a=n.queue??"default";const i=(n.debounce??n.replace)!=null&&!m()?addDebounced:add;
+const c=n=>runInSpan(sendSpanOf(e,a),async e=>{const t=await i(a,n,{idempotencyKey:s,trace:r===false?{}:traceHeader()});
+e.set("messaging.message.id",t.id);return t});const u=sequenceLineOf(n);if(!u||m()&&!d.isBusy(u))return c(o);
+const l=JSON.parse(JSON.stringify(o));return d.send([u],()=>c(l))},async enqueueMany(e){const r=[...e].map(prepare);
+const o=[];let a=[];await d.send(r.flatMap(e=>e.line??[]),async e=>{for(const t of splitIntoBatches(r)){e();
+const n=await addBatch(a=t);a.forEach(({index:e},t)=>{o[e]=n[t]})}}).catch(n=>{if(!(n instanceof TribeError))throw n;
+const s=r.map(({index:e})=>o[e]?.id??null);a.forEach(({index:e},t)=>{s[e]??=n.ids?.[t]??null});throw Object.assign(n,{
+ids:s})});return o},async schedule(e,t,...n){const{type:s,payload:r,queue:o,timeZone:a,misfire:i,overlap:c,
 alsoInOtherQueues:u,...l}=scheduledJobOf(n);checkKeys("schedule",[e]);refuseSequence("The job of a schedule",l);
-const d={cron:t,timeZone:o,misfire:i,overlap:c,job:jobOf(s,r,l,p)};const f=w(e,a)+queryOf({
+const d={cron:t,timeZone:a,misfire:i,overlap:c,job:jobOf(s,r,l,p)};const f=w(e,o)+queryOf({
 alsoInOtherQueues:u||undefined});const{next:h}=await y(f,d,clock()+restartTime,{method:"PUT"});return m()?{get next(){
 throw notImitated("the ticks of a schedule")}}:{next:h}},async unschedule(e,t){const{queue:n}=optionsOf("unschedule",t,
 "queue");return await r(w(e,n),undefined,{method:"DELETE"})!==null},async getJob(e,t){const n=Math.max(inMilliseconds(
@@ -528,8 +532,8 @@ return s&&guardResult({...s,payload:payloadOf(s)})},async*listJobs(e={}){if(type
 ).some(e=>!listFilters.includes(e))){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)
 }const t=Object.entries(e).filter(([,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",
 listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&");const s=e.state?new Set:undefined;for(let e="";e!=null;){
-const{items:r,next:a}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const o of r){if(s?.has(o.id))continue;s?.add(
-o.id);yield guardResult({...o,payload:payloadOf(o)})}e=a}},async cancelJob(e,t){const{children:n,force:s}=optionsOf(
+const{items:r,next:o}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const a of r){if(s?.has(a.id))continue;s?.add(
+a.id);yield guardResult({...a,payload:payloadOf(a)})}e=o}},async cancelJob(e,t){const{children:n,force:s}=optionsOf(
 "cancelJob",t,"children force");return cancel(e,n??true,s||undefined)},async cancelJobs(e){if(!isJobName(e?.tag)
 )throw optionError("cancelJobs needs a tag");checkOptions("cancelJobs",e,"tag queue children");if(
 e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
@@ -537,8 +541,8 @@ e.queue!==undefined&&!isJobName(e.queue)){throw optionError(
 let t=0;for await(const n of stepThroughTagged("cancel",e,{},e.children??true?"":"&children=false")){t+=n.jobs;for(
 const s of n.parents)await cancelFamily(s)}return t},async retryJob(t,e){const{force:n,from:s}=retryOptionsOf(e);
 const r=t?await c(t,""):null;if(!r||r.state==="leased"||r.behind)return false;if(s!==undefined&&r.state==="completed"
-)return false;const a={if:{state:r.state,at:stateTimeIn(r)},from:s};const o=`/v1/jobs/${segment(t
-)}/retry${n?"?force=true":""}`;return y(o,a,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,
+)return false;const o={if:{state:r.state,at:stateTimeIn(r)},from:s};const a=`/v1/jobs/${segment(t
+)}/retry${n?"?force=true":""}`;return y(a,o,clock()+restartTime).then(()=>true,e=>{if(!(e instanceof TribeError&&[404,
 409].includes(e.status)))throw e;if(e.status===404||e.code==="job_spared")return false;return hasGoneOn(t,r)})},
 async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,p,refuse)};if(typeof e==="string")return e!==""&&(await c(e
 ,"/notify",s))?.state==="notified";if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");
@@ -553,17 +557,24 @@ const{text:s="null",hasTypes:r}=encode(e,false,n,refuse);if(t.includes(typedTag)
 function shownPart(e,t){if(e.step===undefined)return{payload:payloadOf({payload:e.payload,tags:t})};return{...e,
 step:e.step,..."result"in e&&{result:decode(JSON.stringify(e.result))}}}function editsOver({warn:l,standIn:d},{insist:s}
 ){const f=(e,t,n)=>s(`/v1/jobs/${segment(e)}${t}`,n,clock()+restartTime);async function readState(e,n){const{edits:t=0,
-tags:s=[],payload:r}=await f(e,"");if(n===undefined)return{edits:t,tags:s,part:{payload:r}};const{steps:a}=await f(e,
-"/steps");const o=a.find(({name:e,state:t})=>e===n&&t==="done");return{edits:t,tags:s,part:{step:n,...o&&{
-result:o.result??null}}}}async function wasApplied(e,t,n,s){if(!(e instanceof TribeError&&[404,409].includes(e.status))
-)return false;const r=await readState(t,s.step);const a=[r.part,{payload:Object(r.part.payload).payload}].map(
-e=>JSON.stringify(e));return r.edits===n.edits+1&&a.includes(JSON.stringify(s))}return async function editJob(t,e){
-const{payload:n,step:s,result:r}=e??{};checkEdit(t,e);if(d())throw notImitated("editJob");const a=await readState(t,s);
-const o=s===undefined?{payload:editedPayloadOf(n,a.tags,l)}:{step:s,...r!==undefined&&{result:stepResultOf(r,l,refuse
-)??null}};const i=e.if??a.edits;const{edits:c,old:u}=await f(t,"/edit",{...o,if:i}).catch(async e=>{if(
-i!==a.edits||!await wasApplied(e,t,a,o))throw e;return{edits:i+1,old:a.part}});return{edits:c,old:shownPart(u,a.tags)}}}
-const keyOptions=["unique","debounce","replace","sequence","limit","idempotencyKey"];
-const sharedOptions=`delay priority maxAttempts backoff tags ${keyOptions.join(" "
+tags:s=[],payload:r}=await f(e,"");if(n===undefined)return{edits:t,tags:s,part:{payload:r}};const{steps:o}=await f(e,
+"/steps");const a=o.find(({name:e,state:t})=>e===n&&t==="done");return{edits:t,tags:s,part:{step:n,...a&&{
+result:a.result??null}}}}async function wasApplied(e,t,n,s){if(!(e instanceof TribeError&&[404,409].includes(e.status))
+)return false;const r=await readState(t,s.step);const o=[r.part,{payload:Object(r.part.payload).payload}].map(
+e=>JSON.stringify(e));return r.edits===n.edits+1&&o.includes(JSON.stringify(s))}return async function editJob(t,e){
+const{payload:n,step:s,result:r}=e??{};checkEdit(t,e);if(d())throw notImitated("editJob");const o=await readState(t,s);
+const a=s===undefined?{payload:editedPayloadOf(n,o.tags,l)}:{step:s,...r!==undefined&&{result:stepResultOf(r,l,refuse
+)??null}};const i=e.if??o.edits;const{edits:c,old:u}=await f(t,"/edit",{...a,if:i}).catch(async e=>{if(
+i!==o.edits||!await wasApplied(e,t,o,a))throw e;return{edits:i+1,old:o.part}});return{edits:c,old:shownPart(u,o.tags)}}}
+function limitPathOf(e,t,n){if(![t,n].every(e=>isJobName(e)&&e!=="."&&e!=="..")){throw optionError(
+`${e} needs a queue and a key of 1 to 512 bytes without control characters, and not . or ..`)}
+return`/v1/queues/${segment(t)}/limits/${segment(n)}`}function limitsOver({insist:o}){return{async getLimit(e,t){
+return o(limitPathOf("getLimit",e,t),undefined,clock()+restartTime).catch(e=>{if(e?.status===404)return null;throw e})},
+async setLimit(e,t,n){const s=limitPathOf("setLimit",e,t);if(typeof n!=="object")throw optionError(
+"setLimit takes { concurrency, rate, paused }, or null");checkOptions("setLimit",n,"concurrency rate paused");
+const r=Object.values(n??{}).some(Boolean);if(r)checkKeys("setLimit",[t]);await o(s,n??undefined,clock()+restartTime,{
+method:n?"PUT":"DELETE"}).catch(e=>{if(e?.status!==404||r)throw e})}}}const keyOptions=["unique","debounce","replace",
+"sequence","limit","idempotencyKey"];const sharedOptions=`delay priority maxAttempts backoff tags ${keyOptions.join(" "
 )} expiresIn timeout onComplete `+"onDead trace";
 const handlerOptions="concurrency lease timeout isFailure keepResult waitsForBreakers onError";const schemaIssuesMax=5;
 const withoutUndefined=e=>Object.fromEntries(Object.entries(e).filter(([,e])=>e!==undefined));function mapKeys(e,t){
@@ -578,50 +589,54 @@ typeof e==="function"||t!=="idempotencyKey"&&!/\{[\w.]+\}/.test(String(e)))retur
 typeof e!=="string"||!e)throw optionError(`${n} must give a string that is not empty`);if(/\bundefined\b/.test(e
 )&&!plainJSON(t)?.includes("undefined")){throw optionError(
 `${n} gave a text with 'undefined' in it; does the payload lack a field?`)}return e}function optionsFor(n,s,e,t){const{
-tags:r=[],...a}=withoutUndefined(t);const o=(e,t)=>checkedKey(e,s,`The function for ${t} of the job '${n}'`);
-const i=mapKeys({...e,...a},(e,t)=>typeof e==="function"?o(e(s),t):e);const c=typeof i.tags==="function"?[i.tags(s)
-].flat().map(e=>o(e,"tags")):i.tags??[];const u=[...new Set([c,r].flat())];return withoutUndefined({...i,
+tags:r=[],...o}=withoutUndefined(t);const a=(e,t)=>checkedKey(e,s,`The function for ${t} of the job '${n}'`);
+const i=mapKeys({...e,...o},(e,t)=>typeof e==="function"?a(e(s),t):e);if(typeof i.limit?.cost==="function"){
+i.limit.cost=wholeCostOf(i.limit.cost(s),`The cost of the job '${n}'`)}const c=typeof i.tags==="function"?[i.tags(s)
+].flat().map(e=>a(e,"tags")):i.tags??[];const u=[...new Set([c,r].flat())];return withoutUndefined({...i,
 tags:u.length?u:undefined})}function issueText({message:e,path:t=[]}){const n=t.map(e=>String(
 typeof e==="object"?e.key:e)).join(".");return shortened(n?`${n}: ${e}`:e,200)}function validated(e,t,n){const s=t[
 "~standard"].validate(n);if(typeof s.then==="function"){s.then(undefined,()=>undefined);throw optionError(
 `The schema of the job '${e}' is asynchronous; do such checks in the handler`)}if(!s.issues)return s.value;
 const r=s.issues.slice(0,schemaIssuesMax).map(issueText).join("; ");throw new TribeError(
 `The payload of the job '${e}' does not fit its schema: ${r}`,422,"invalid_payload")}const asArrived=e=>decode(encode(e,
-false,()=>undefined,refuse).text??"null");function definitionsOver(o){return(a,e={})=>{checkDefinition(a,e);const{
-schema:s,queue:r="default",...n}=e;function prepare(e,t={}){checkOptions(`the job '${a}'`,t,`runAt ${sharedOptions}`);
-if(s)validated(a,s,asArrived(e));return{type:a,payload:e,queue:r,...optionsFor(a,e,n,t)}}return{type:a,queue:r,
-prepare:prepare,async enqueue(e,t){const{type:n,payload:s,...r}=prepare(e,t);return o(a,e,r)},handle(n,e={}){
+false,()=>undefined,refuse).text??"null");function definitionsOver(a){return(o,e={})=>{checkDefinition(o,e);const{
+schema:s,queue:r="default",...n}=e;function prepare(e,t={}){checkOptions(`the job '${o}'`,t,`runAt ${sharedOptions}`);
+if(s)validated(o,s,asArrived(e));return{type:o,payload:e,queue:r,...optionsFor(o,e,n,t)}}return{type:o,queue:r,
+prepare:prepare,async enqueue(e,t){const{type:n,payload:s,...r}=prepare(e,t);return a(o,e,r)},handle(n,e={}){
 checkOptions("handle",e,handlerOptions);if(typeof n!=="function")throw optionError(
-`The handler of the job '${a}' is not a function`);const t=(e,t)=>n(s?validated(a,s,e):e,t);return{type:a,queue:r,run:t,
+`The handler of the job '${o}' is not a function`);const t=(e,t)=>n(s?validated(o,s,e):e,t);return{type:o,queue:r,run:t,
 options:withoutUndefined(e)}}}}}function checkHandlers(e,n){if(!Array.isArray(n)||n.some(e=>typeof e?.run!=="function")
 ){throw optionError(`${e} takes a list of handlers, such as [mail.handle(send)]`)}const t=n.find((e,t)=>findHandler(
 n.slice(0,t),e));if(t)throw optionError(`${e} has two handlers for '${t.type}' in the queue '${t.queue}'`)}
 function listHandlers(e,t){if(!Array.isArray(t))return Object.entries(t).map(([e,t])=>({type:e,run:t,options:{}}));
 checkHandlers(e,t);return t}const findHandler=(e,n)=>e.find(({type:e,queue:t=n.queue})=>e===n.type&&t===n.queue);
-const jobContextKey=Symbol.for("tribe.jobContext");const jobContextHome=globalThis;function newJobContext(){
+const jobContextKey=Symbol.for("tribe.runningJobs");const jobContextHome=globalThis;function newJobContext(){
 const e=Object(globalThis).AsyncLocalStorage??builtinModule("async_hooks")?.AsyncLocalStorage;return{storage:e&&new e,
-runCount:0}}function currentJob(){return jobContextHome[jobContextKey]?.storage?.getStore()?.job}function mayBeInJob(){
-const{storage:e,runCount:t=0}=jobContextHome[jobContextKey]??{};return t>0&&(!e||e.getStore()!==undefined)}
-async function runAsJob(e,t){const n=jobContextHome[jobContextKey]??=newJobContext();const s={job:e};n.runCount++;try{
-return await(n.storage?n.storage.run(s,t):t())}finally{n.runCount--;s.job=undefined}}const bytesOf=e=>Uint8Array.from(
-atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64
-);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);l.setUint32(s.length-8,n/2**29);l.setUint32(
-s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const d=Int32Array.from(r,
-e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;
-const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=l.getInt32(u+4*e);for(
-let e=16;e<64;e++){const m=p[e-15],y=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17)^h(y,19)^y>>>10)}let[t=0,
-n=0,s=0,r=0,a=0,o=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const w=c+(h(a,6)^h(a,11)^h(a,25))+(a&o^~a&i)+d[e]+p[e]
-const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set([t,n,s,r,a,o,i,c].map((e,t
-)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){const t=(new TextEncoder
-).encode(e);const n=sha256(t.subarray(0,64),t.subarray(64));return Array.from(n,e=>e.toString(16).padStart(2,"0")).join(
-"")}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);
-return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);
-return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
-"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const o=(
-new TextEncoder).encode(`${s}.${r}.${e}`);const i=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)
-){const u=bytesOf(c);const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d
-]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,o):isHMAC(f,u,o))return true}
-}return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
+running:new Set}}function currentJob(){return jobContextHome[jobContextKey]?.storage?.getStore()?.job}
+function mayBeInJob(){const{storage:e,running:t}=jobContextHome[jobContextKey]??{};return Boolean(t?.size)&&(
+!e||e.getStore()!==undefined)}function countGuardedCall(){const e=jobContextHome[jobContextKey];
+const t=e?.storage?.getStore();const n=t?.job?[t]:mayBeInJob()?[...e.running]:[];for(const s of n)s.guardedCalls++;
+return()=>{for(const e of n)e.guardedCalls--}}async function runAsJob(e,t){const n=jobContextHome[jobContextKey
+]??=newJobContext();n.running.add(e);try{return await(n.storage?n.storage.run(e,t):t())}finally{n.running.delete(e);
+e.job=undefined}}const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){
+const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;
+const l=new DataView(s.buffer);l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(
+let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
+const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);
+for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],y=p[e-2
+];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(y,17)^h(y,19)^y>>>10)}let[t=0,n=0,s=0,r=0,o=0,a=0,i=0,c=0]=Array.from(f)
+for(let e=0;e<64;e++){const w=c+(h(o,6)^h(o,11)^h(o,25))+(o&a^~o&i)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(
+t&n^t&s^n&s);c=i;i=a;a=o;o=r+w|0;r=s;s=n;n=t;t=w+g|0}f.set([t,n,s,r,o,a,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(
+32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function sha256Hex(e){const t=(new TextEncoder).encode(e);const n=sha256(t.subarray(0
+,64),t.subarray(64));return Array.from(n,e=>e.toString(16).padStart(2,"0")).join("")}function hmacOf(e,t){
+const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
+sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
+async function isSigned(t,e,n){const[s,r,o]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
+Math.abs(Date.now()/1e3-+r)<300))return false;const a=(new TextEncoder).encode(`${s}.${r}.${e}`);
+const i=globals.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const u=bytesOf(c);
+const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d]of o.matchAll(
+/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,a):isHMAC(f,u,a))return true}}return false}
+const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
 this.turns.length===1)void this.handOut()})}afterReplay(){this.replayEnd??=this.turnOf(stepsMax).then(()=>{
@@ -645,31 +660,32 @@ async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,e=>this.wait
 )=>this.begin(true,t,e=>this.join(t,e,n))};settings;order=new StepOrder;end;stored;newCount=0;usedLabels=new Set;
 open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;wasSignalRead=false;isPostingWait=false;stop;
 noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
-}get attempt(){return this.end.hasSaved?1:this.settings.attempt}followInTime(e){const{timeout:t,controller:n
-}=this.settings;return limited(t,n,()=>this.follow(e)).catch(e=>this.timeOut(e))}async follow(e){const t=(async()=>e())(
-).catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);while(this.open.size){
-const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,(
-)=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){this.wasSignalRead=true;
-return this.settings.controller.signal}checkNotCutShort(){const{signal:e}=this.settings.controller;if(
-this.wasSignalRead&&e.aborted)throw e.reason}noteLeaseEnd(){if(!this.isPostingWait&&this.stop?.word!=="wait"
-)this.settings.controller.abort()}timeOut(e){const[t,...n]=this.end.workingLabels;if(t)this.sources.set(e,
-n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;return this.fail(e)}describe(e){const t=describe(e);
-const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,message:`${t.message} (in the ${n})`}}fail(e,t=false
-){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s)
-)return n;return this.stop={word:"fail",error:e}}begin(t,n,e){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t)
-const r=s.then(e=>{this.open.delete(s);return e},e=>{this.open.delete(s);if(e!==stopped){if(isJobName(n
-)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e);throw e}this.noteStall();return new Promise((
-)=>undefined)});r.catch(()=>undefined);return r}admit(t,e){this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e)
-)this.discard(`The ${shortened(n,80)} needs a name of 1 to 512 bytes without control characters`);if(
-this.usedLabels.has(n))this.discard(`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(
-e=>t||e)){this.discard(`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);
-return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
+}get hasSaved(){return this.end.hasSaved}get attempt(){return this.end.hasSaved?1:this.settings.attempt}followInTime(e){
+const{timeout:t,controller:n}=this.settings;return limited(t,n,()=>this.follow(e)).catch(e=>this.timeOut(e))}
+async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e,true)});const n=await Promise.race([t,this.stalled]);
+while(this.open.size){const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then((
+)=>within(graceTime,s,()=>undefined))]))break}return this.stop??={word:"complete",result:n}}readSignal(){
+this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(){const{signal:e
+}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}noteLeaseEnd(){if(
+!this.isPostingWait&&this.stop?.word!=="wait")this.settings.controller.abort()}timeOut(e){const[t,...n
+]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
+return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
+message:`${t.message} (in the ${n})`}}fail(e,t=false){const{stop:n}=this;const s=isDiscard(e)||t&&isRetry(e);if(
+n?.word==="wait"||n?.word==="fail"&&(isDiscard(n.error)||!s))return n;return this.stop={word:"fail",error:e}}begin(t,n,e
+){const s=(async()=>e(this.admit(t,n)))();this.open.set(s,t);const r=s.then(e=>{this.open.delete(s);return e},e=>{
+this.open.delete(s);if(e!==stopped){if(isJobName(n)&&!this.sources.has(e))this.sources.set(e,stepLabel(t,n));this.fail(e
+);throw e}this.noteStall();return new Promise(()=>undefined)});r.catch(()=>undefined);return r}admit(t,e){
+this.checkGoesOn();const n=stepLabel(t,e);if(!isJobName(e))this.discard(`The ${shortened(n,80
+)} needs a name of 1 to 512 bytes without control characters`);if(this.usedLabels.has(n))this.discard(
+`The ${n} is used twice; give each its own name`);if([...this.open.values()].some(e=>t||e)){this.discard(
+`The ${n} overlaps another; a wait cannot be beside or inside a step`)}this.usedLabels.add(n);return n}async runStep(e,t
+,n){const{value:s,failure:r}=await this.settle(e,t,n);if(r)this.discard(
 `The ${t} has a saved failure, which only step.try can return: ${r.message}`);return s}tryStep(e,t,n,s){this.orDiscard(
 `The ${t} has an invalid option`,()=>checkOptions("step.try",s??{},"attempts"));const{
 attempts:r=this.settings.maxAttempts}=s??{};if(!(r>=1&&Math.floor(r)===r)){this.discard(
 `The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,r)}async settle(e,t,n,s){
 const r=await this.once(t,()=>this.perform(e,t,n,s));return r?.[failureMark]?{failure:r[failureMark]}:{value:r}}spawn(s,
-r,a){return this.once(r,async()=>{const e=typeof a==="function"?await this.listChildren(a):a;if(!Array.isArray(e
+r,o){return this.once(r,async()=>{const e=typeof o==="function"?await this.listChildren(o):o;if(!Array.isArray(e
 )||e.length>spawnJobsMax){this.discard(`The ${r} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)}
 const t=({type:e,payload:t,...n})=>{refuseSequence("A child",n);return jobOf(e,t,n,this.settings.warn)};
 const n=this.orDiscard(`The ${r} has an invalid job`,()=>e.map(t));return this.store("children",r,{name:s,jobs:n})})}
@@ -677,15 +693,15 @@ async listChildren(e){const t=await e();const n=jobErrorOf(t);if(n)throw n;this.
 ,t){const n=await this.find(e);const s=n??await this.start(e,t);await this.order.turnOf(n?.place);return resultOf(s)}
 async start(e,t){await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(
 !this.end.isReached)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(n,t,s,r){
-const a=r?this.settings.beginTry(n):undefined;let e;try{e=await this.settings.spans.runStep(n,async()=>{const e=await s(
+const o=r?this.settings.beginTry(n):undefined;let e;try{e=await this.settings.spans.runStep(n,async()=>{const e=await s(
 `${this.settings.id}:${segment(n)}`);const t=jobErrorOf(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,
-r))return this.saveFailure(n,t,e,a);throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
+r))return this.saveFailure(n,t,e,o);throw e}this.checkNotCutShort();o?.succeed();if(e?.[failureMark])this.discard(
 `The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
 maxAttempts:n,controller:s,waitsForBreakers:r}=this.settings;if(!this.maySaveFailures||s.signal.aborted)return false;if(
 isSignal(e)||isNotImitated(e)||r&&isBreakerOpen(e))return false;return isDiscard(e)||this.attempt>=Math.min(t,n)}
-async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);const o=await this.save(e,t,{[failureMark]:a},()=>{if(
+async saveFailure(e,t,n,s){const{detail:r,...o}=describe(n);const a=await this.save(e,t,{[failureMark]:o},()=>{if(
 !isDiscard(n)&&blameOf(n)!=="visitor")s.fail(n);this.settings.onSavedFailure(n)});if(
-this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return o}async save(e,t,n,s){
+this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return a}async save(e,t,n,s){
 const r=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((
 new TextEncoder).encode(JSON.stringify(r)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)
 }return this.store("step",t,{name:e,result:r},s)}async store(e,t,n,s){const r=await this.order.afterOtherSaves((
@@ -697,8 +713,8 @@ const r=await this.wait(e,t,n,{on:s});if(r.state!=="notified")return null;if(!r.
 `The ${t} was notified under its own name; notify one of its events`);return{event:r.event,data:resultOf(r)}}async join(
 e,t,n){const s=await this.wait(e,t,n,{children:true});if(s.state!=="notified")return null;if(!s.children)this.discard(
 `The ${t} was notified, but only the job's children can end it`);return resultOf(s)}async wait(e,t,n,s){
-const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t);
-this.checkGoesOn();const o=a?.state==="notified"&&!a.runAt&&!s&&"runAt"in r;if(a&&a.state!=="waiting"&&!o)return a;
+const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const o=await this.find(t);
+this.checkGoesOn();const a=o?.state==="notified"&&!o.runAt&&!s&&"runAt"in r;if(o&&o.state!=="waiting"&&!a)return o;
 await this.settings.beforeWait();this.checkGoesOn();this.isPostingWait=true;const i=await this.ask("wait",t,{name:e,
 ...s,...r});this.isPostingWait=false;if(i.state!=="waiting")return i;this.stop={word:"wait"};throw stopped}async find(e
 ){if(!this.settings.token){const n="This job came without a token, so it cannot save steps. In a unit test, use drain.";
@@ -706,12 +722,12 @@ this.fail(new TribeError(n,0,"no_lease"));throw stopped}this.stored??=this.ask("
 e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,place:t}])));const t=await this.stored;if(t.has(e))return t.get(e
 );this.newCount++;if(t.size+this.newCount>stepsMax)this.discard(
 `The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{id:s,token:r,
-controller:a,insist:o,newGiveUpRule:i,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const l={
-headers:e==="children"?traceHeader():{},isLasting:i()};try{return await o(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
+controller:o,insist:a,newGiveUpRule:i,warn:c}=this.settings;const u=this.hasLostTrack?0:Infinity;const l={
+headers:e==="children"?traceHeader():{},isLasting:i()};try{return await a(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n
 },u,l)}catch(e){if(awaitsUpgrade(e)){c(`a step is refused (${describe(e).message}); its job tries again each minute`);
 this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:d,code:f}=Object(e);if(n&&(
 f==="conflict"||[400,413,422].includes(d))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
-n)this.sources.set(e,t);this.fail(e);if(isLeaseOver(e))a.abort(e);throw stopped}}checkGoesOn(){const{signal:e
+n)this.sources.set(e,t);this.fail(e);if(isLeaseOver(e))o.abort(e);throw stopped}}checkGoesOn(){const{signal:e
 }=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()
 }catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
 );throw n}}const progressInterval=1e3;class ProgressReports{settings;unsent;sending;sentAt=-Infinity;timer;
@@ -725,172 +741,172 @@ const e=this.unsent;if(this.sending||e===undefined)return this.sending;this.unse
 this.sending=this.deliver(e).then(()=>{this.sending=undefined;this.maybeSend()});return this.sending}async deliver(t){
 try{await this.settings.send(JSON.parse(t))}catch(e){if(isPassing(e))this.unsent??=t;else if(!isLeaseOver(e)
 )this.warnOfLoss(e);else if(!this.hasEnded)this.settings.onLeaseEnd()}}warnOfLoss(e){this.settings.warn(
-`the progress of a job is not kept: ${describe(e).message}`,"progress")}}const blockedTimeMax=5e3;function holdWatch(i,c
-,u,o){let l;async function firstJob(t){for(let e="";e!=null;){const n=new URLSearchParams({queue:i,...t,limit:"1",
-...e&&{cursor:e}});const s=await u(`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}
-return undefined}async function causeOfWait({rate:e,concurrency:t,breakerState:n,counts:s}){
-const r=s?.held?await firstJob({type:c,state:"held"}):undefined;if(r&&!r.behind)return"limit";
-const a=e||t||n==="half_open";if(a&&s?.ready&&await firstJob({type:c,state:"ready"}))return"limit";if(!r
-)return undefined;const{waiting:o}=await u(`/v1/queues/${segment(i)}/sequences`,undefined,0);if(s.held>o)return"limit";
-return s.leased||s.ready?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,counts:s,concurrency:r}=e;
-const a=n?!(s.retrying>=r):t==="sequence";if(!a||s.leased)return undefined;const o=await firstJob({state:"ready"});
-return o?.type===c?undefined:o}return async function isHeldBack(){const e=l;l=undefined;const t=await u(
-`/v1/queues/${segment(i)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open"
-)return false;const n=await causeOfWait(t);if(!n)return false;const s=await blockingJob(t,n);if(!s)return true;
-l=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(t.rate?.per??0,"rate");if(clock(
-)-l.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
-const a=`they wait for job ${s.id}, and no worker takes '${s.type}'`;o(`jobs are left in the ordered queue '${i}': ${a}`
-,`blocked ${i} ${s.type}`);return false}}const pushLease=15e3;const progressPatience=2e3;const pauseMax=1e4;
+`the progress of a job is not kept: ${describe(e).message}`,"progress")}}const blockedTimeMax=5e3;function holdWatch(u,l
+,d,a){let i;async function firstJob(t){for(let e="";e!=null;){const n=new URLSearchParams({queue:u,...t,limit:"1",
+...e&&{cursor:e}});const s=await d(`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}
+return undefined}async function causeOfWait(e){const{rate:t,concurrency:n,breakerState:s,counts:r}=e;
+const o=e.unpausedHeld!==false;const a=r?.held?await firstJob({type:l,state:"held"}):undefined;if(o&&a&&!a.behind
+)return"limit";const i=t||n||s==="half_open";if(i&&r?.ready&&await firstJob({type:l,state:"ready"}))return"limit";if(!a
+)return undefined;const{waiting:c}=await d(`/v1/queues/${segment(u)}/sequences`,undefined,0);if(o&&r.held>c
+)return"limit";return c&&(r.leased||r.ready)?"sequence":undefined}async function blockingJob(e,t){const{ordered:n,
+counts:s,concurrency:r}=e;const o=n?!(s.retrying>=r):t==="sequence";if(!o||s.leased)return undefined;
+const a=await firstJob({state:"ready"});return a?.type===l?undefined:a}return async function isHeldBack(){const e=i;
+i=undefined;const t=await d(`/v1/queues/${segment(u)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+!t||t.paused||t.breakerState==="open")return false;const n=await causeOfWait(t);if(!n)return false;
+const s=await blockingJob(t,n);if(!s)return true;i=e?.id===s.id?e:{id:s.id,since:clock()};const r=inMilliseconds(
+t.rate?.per??0,"rate");if(clock()-i.since<r+blockedTimeMax)return true;if(!t.ordered)return false;
+const o=`they wait for job ${s.id}, and no worker takes '${s.type}'`;a(`jobs are left in the ordered queue '${u}': ${o}`
+,`blocked ${u} ${s.type}`);return false}}const pushLease=15e3;const progressPatience=2e3;const pauseMax=1e4;
 const breakerWait={min:1e3,max:6e4,jitter:.25};function askedPauseOf({word:e,error:t}){if(e!=="fail"||isDiscard(t)
 )return{};if(isRetry(t)&&t.tribeRetry.after!==undefined)return{retryIn:spanText(t.tribeRetry.after)};
 const n=retryAfterOf(t);return n?{retryAfter:spanText(n)}:{}}const runKey=Symbol("run");const signalProperty={
 enumerable:true,configurable:true,get(){return this[runKey].readSignal()},set(e){Object.defineProperty(this,"signal",{
-value:e,writable:true})}};function handlerJobOf({payload:e,...t},n,s){const r=Object.assign(t,{step:n.step,
-progress:s.report});Object.defineProperty(r,runKey,{value:n});return Object.defineProperty(r,"signal",signalProperty)}
-function releaseFor({breaker:e,retryAfter:t="5s",message:n},s){const{min:r,max:a,jitter:o}=breakerWait;const i=Math.min(
-Math.max(inMilliseconds(t,"retryAfter"),r),a/(1+o));const c=e===undefined?n:`the breaker ${e} is open`;return{
-word:"release",report:{retryIn:spanText(i*(1+o*s)),reason:c}}}function logFailure({id:e,type:t,maxAttempts:n},{attempt:s
-},r){const a=r.detail.replace(/^[^]*?(?=\n {4}at |$)/,"");const o=`job ${e} (${t}) failed in attempt ${s} of ${n}`;
-console.error(`Tribe: ${o}: ${r.name}: ${r.message}${a}`)}function giveUpRule({lease:e,isWorkerEnding:t}){const n=clock(
-)+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}const isExpected=({error:e,attempt:t=0},n)=>isRetry(e
-)&&t<n.maxAttempts;function heartbeatOf(s,r){const a=new Map;let n;function beat(){const e=r();for(const t of a.keys()){
-const n=()=>e({id:t.id,token:t.token,outcome:"extend",lease:spanText(s)});keepTrying(n,clock()+s/3).catch(e=>{if(
-isLeaseOver(e))a.get(t)?.()})}}return(e,t)=>{if(!a.size)n=setInterval(beat,s/3);a.set(e,t);return()=>{a.delete(e);if(
-!a.size)clearInterval(n)}}}function tasksOf(e,t,n){const s=`${handlerOptions} ${n}`.trim();if(typeof t[0]==="string"){
-const[o,i,c={}]=t;checkOptions(e,c,`queue ${s}`);return[{type:o,run:i,options:c}]}const[r,a={}]=t;checkHandlers(e,r);
-checkOptions(e,a,s);return r.map(({type:e,queue:t,run:n,options:s})=>({type:e,run:n,options:{...a,...s,queue:t}}))}
-function workersOver(e,{insist:T,askQueue:x},f){const{warn:S,standIn:v,inBackground:r}=e;const a=()=>settlerOver((e,t
-)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(t.lease??"30s","lease");const s=inMilliseconds(
-t.timeout??Infinity,"timeout");return{...t,handler:e,lease:n,timeout:s,settle:a(),heartbeat:heartbeatOf(n,a)}}
-function progressOf({id:t,token:n},e){const s=async e=>n&&T(`/v1/jobs/${segment(t)}/extend`,{token:n,progress:e},0,{
-patience:progressPatience});return new ProgressReports({interval:v()?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}
-function callOnError(e,{payload:t,...n},{onError:s}){if(s)r((async()=>s(e,n))())}function attempt(u,l,d){
-return runInSpan(processSpanOf(u),async e=>{const{waitsForBreakers:t=false,isWorkerEnding:n=()=>false}=l;
-const s=new StepSpans;const r=progressOf(u,()=>a.noteLeaseEnd());const a=new Run({id:u.id,attempt:u.attempt,
-maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(l.timeout,inMilliseconds(u.timeout??Infinity,"timeout")),
-waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:v()?.replay??false,controller:d,spans:s,insist:T,warn:S,
-newGiveUpRule:()=>giveUpRule(l),beginTry:e=>f.beginStep(u.type,e),onSavedFailure:e=>callOnError(e,u,l),beforeWait:(
-)=>r.flush()});const o=l.heartbeat?.(u,()=>a.noteLeaseEnd());try{const i=await runHandler(u,l,a,r);await r.end();
-const c=i.word==="fail"&&!isExpected(i,u)?{error:i.error}:undefined;await s.endAll(c);if(c)e.fail(c.error);return i
-}finally{o?.()}})}async function runHandler(e,t,n,s){const r=handlerJobOf(e,n,s);guardResult(Object(e.payload).parent);
-try{const a=await runAsJob(r,()=>n.followInTime(()=>t.handler(payloadOf(e),r)));if(a.word==="fail")throw a.error;if(
-a.word!=="complete")return a;const o=jobErrorOf(a.result,t.isFailure);if(o)throw o;n.checkNotCutShort();return{
-word:"complete",report:t.keepResult?{result:storedResultOf(a.result,S)}:{}}}catch(o){if(isSignal(o)){S(
-`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:o}}const{name:i,...c}=n.describe(o);const u=t.waitsForBreakers&&!isRetry(o)&&refusalIn(o);
-if(u)return releaseFor(u,v()?0:Math.random());const l={error:{class:i,...c},...isDiscard(o)&&{retry:false}};const d={
-word:"fail",report:l,error:o,attempt:n.attempt};if(isExpected(d,e))return d;if(t.onError)callOnError(o,e,t
-);else logFailure(e,d,{name:i,...c});return d}}async function perform(e,t){const n=await attempt(e,t,new AbortController
-);return{...n,isNoted:await tell(e,n,t)}}function plainerReport({result:e,...t},n){if(e===undefined)return undefined;
-return isDropped(e)?t:{result:dropResultFor(n,S)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait"
-)return true;const a={id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(a),
-Infinity,{isLasting:giveUpRule(n)});return true}catch(e){const o=[400,413,422].includes(Object(e).status
-)&&plainerReport(r,e);if(o)return tell(t,{word:s,report:o},n);if(!isLeaseOver(e)){
-const i=`its ending was not noted: ${describe(e).message}`;S(`job ${t.id} (${t.type}) may run again: ${i}`,
-`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:o=Infinity
-}=n;const i=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:(
-)=>s?.aborted||clock()>=i};const{lease:u}=c;const l={done:0,failed:0};const d=new Set;const f=holdWatch(r,t,T,S);let[h,p
-,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,c).then(({word:e,error:t,isNoted:n})=>{d.delete(r)
-if(e==="release"||e==="wait")w??=t;else l[n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t
-)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<o&&Math.max(
-clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(p-clock());if(s?.aborted)break;const g=d.size>0;const b=s&&!y;
-const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(
-r)}/lease`,{worker:workerName(),types:[t],max:Math.min(a-d.size,o-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,
-signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(
-!s||s.aborted)break;if(!isPassing(e))S(`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}
-e.forEach(start);y=e.length>0;const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=a))await Promise.race(d)}
-await Promise.all(d);if(w&&!s)throw w;return l}async function answerPush(e,t,n){const s=await e.text();
-const r=n.key??variable("TRIBE_SIGNING_KEY",true);const a=[r,v()?.signingKey].filter(e=>e).join(" ");if(!a)S(
-"receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!a||!await isSigned(e.headers,s,a))return new Response(
-"Wrong signature",{status:401});const o=JSON.parse(s);if(o.type==="tribe.test")return new Response("{}");
-const i=findHandler(listHandlers("receive",t),o);if(!i)return new Response(
-`No handler for '${o.type}' in the queue '${o.queue}'`,{status:501});const c={...planOf(i.run,{...n,...i.options}),
-lease:pushLease,heartbeat:undefined};const u=new AbortController;const l=()=>u.abort(e.signal.reason);if(
-e.signal?.aborted)l();e.signal?.addEventListener("abort",l);const d=await attempt(o,c,u);const{word:f,report:h,error:p
-}=d;e.signal?.removeEventListener("abort",l);if(isSignal(p))throw p;if(f==="wait"||f==="release"){if(await tell(o,d,c)
-)return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
-status:500})}if(isRetry(p)&&o.token&&await tell(o,d,c))return new Response("{}",{status:202});const{result:m,retry:y
+value:e,writable:true})}};function handlerJobOf({payload:e,accepts:t,...n},s,r){const o=Object.assign(n,{step:s.step,
+progress:r.report});Object.defineProperty(o,runKey,{value:s});return Object.defineProperty(o,"signal",signalProperty)}
+function releaseFor({breaker:e,retryAfter:t="5s",message:n},s,r){const{min:o,max:a,jitter:i}=breakerWait;
+const c=Math.min(Math.max(inMilliseconds(t,"retryAfter"),o),a/(1+i));const u=e===undefined?n:`the breaker ${e} is open`;
+const l=spanText(c*(1+i*s));return{word:"release",report:{retryIn:l,reason:u,...r&&{refund:r}}}}function logFailure({
+id:e,type:t,maxAttempts:n},{attempt:s},r){const o=r.detail.replace(/^[^]*?(?=\n {4}at |$)/,"");
+const a=`job ${e} (${t}) failed in attempt ${s} of ${n}`;console.error(`Tribe: ${a}: ${r.name}: ${r.message}${o}`)}
+function giveUpRule({lease:e,isWorkerEnding:t}){const n=clock()+e;return e=>clock()>=n&&(!t||t()||!isOutage(e))}
+const isExpected=({error:e,attempt:t=0},n)=>isRetry(e)&&t<n.maxAttempts;function heartbeatOf(s,r){const o=new Map;let n;
+function beat(){const e=r();for(const t of o.keys()){const n=()=>e({id:t.id,token:t.token,outcome:"extend",
+lease:spanText(s)});keepTrying(n,clock()+s/3).catch(e=>{if(isLeaseOver(e))o.get(t)?.()})}}return(e,t)=>{if(!o.size
+)n=setInterval(beat,s/3);o.set(e,t);return()=>{o.delete(e);if(!o.size)clearInterval(n)}}}function tasksOf(e,t,n){
+const s=`${handlerOptions} ${n}`.trim();if(typeof t[0]==="string"){const[a,i,c={}]=t;checkOptions(e,c,`queue ${s}`);
+return[{type:a,run:i,options:c}]}const[r,o={}]=t;checkHandlers(e,r);checkOptions(e,o,s);return r.map(({type:e,queue:t,
+run:n,options:s})=>({type:e,run:n,options:{...o,...s,queue:t}}))}function workersOver(e,{insist:T,askQueue:x},f){const{
+warn:S,standIn:v,inBackground:o}=e;const r=()=>settlerOver((e,t)=>T(e,t,0));function planOf(e,t){const n=inMilliseconds(
+t.lease??"30s","lease");const s=inMilliseconds(t.timeout??Infinity,"timeout");return{...t,handler:e,lease:n,timeout:s,
+settle:r(),heartbeat:heartbeatOf(n,r)}}function progressOf({id:t,token:n},e){const s=async e=>n&&T(`/v1/jobs/${segment(t
+)}/extend`,{token:n,progress:e},0,{patience:progressPatience});return new ProgressReports({interval:v(
+)?0:progressInterval,send:s,onLeaseEnd:e,warn:S})}function callOnError(e,{payload:t,accepts:n,...s},{onError:r}){if(r)o(
+(async()=>r(e,s))())}function attempt(u,l,d){return runInSpan(processSpanOf(u),async e=>{const{waitsForBreakers:t=false,
+isWorkerEnding:n=()=>false}=l;const s=new StepSpans;const r=progressOf(u,()=>o.noteLeaseEnd());const o=new Run({id:u.id,
+attempt:u.attempt,maxAttempts:u.maxAttempts,token:u.token,timeout:Math.min(l.timeout,inMilliseconds(u.timeout??Infinity,
+"timeout")),waitsForBreakers:t,isWorkerEnding:n,endsAfterEachStep:v()?.replay??false,controller:d,spans:s,insist:T,
+warn:S,newGiveUpRule:()=>giveUpRule(l),beginTry:e=>f.beginStep(u.type,e),onSavedFailure:e=>callOnError(e,u,l),
+beforeWait:()=>r.flush()});const a=l.heartbeat?.(u,()=>o.noteLeaseEnd());try{const i=await runHandler(u,l,o,r);
+await r.end();const c=i.word==="fail"&&!isExpected(i,u)?{error:i.error}:undefined;await s.endAll(c);if(c)e.fail(c.error)
+return i}finally{a?.()}})}async function runHandler(e,t,n,s){const r=handlerJobOf(e,n,s);const o={job:r,guardedCalls:0};
+guardResult(Object(e.payload).parent);try{const a=await runAsJob(o,()=>n.followInTime(()=>t.handler(payloadOf(e),r)));
+if(a.word==="fail")throw a.error;if(a.word!=="complete")return a;const i=jobErrorOf(a.result,t.isFailure);if(i)throw i;
+n.checkNotCutShort();return{word:"complete",report:t.keepResult?{result:storedResultOf(a.result,S)}:{}}}catch(i){if(
+isSignal(i)){S(`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{
+word:"release",report:{retryIn:"1m"},error:i}}const{name:c,...u}=n.describe(i);const l=t.waitsForBreakers&&!isRetry(i
+)&&refusalIn(i);if(l){const h=Boolean(e.accepts?.includes("refund"))&&!o.guardedCalls&&!n.hasSaved;return releaseFor(l,
+v()?0:Math.random(),h)}const d={error:{class:c,...u},...isDiscard(i)&&{retry:false}};const f={word:"fail",report:d,
+error:i,attempt:n.attempt};if(isExpected(f,e))return f;if(t.onError)callOnError(i,e,t);else logFailure(e,f,{name:c,...u}
+);return f}}async function perform(e,t){const n=await attempt(e,t,new AbortController);return{...n,isNoted:await tell(e,
+n,t)}}function plainerReport({result:e,...t},n){if(e===undefined)return undefined;return isDropped(e)?t:{
+result:dropResultFor(n,S)}}async function tell(t,e,n){const{word:s,report:r={}}=e;if(s==="wait")return true;const o={
+id:t.id,token:t.token,outcome:s,...r,...askedPauseOf(e)};try{await keepTrying(()=>n.settle(o),Infinity,{
+isLasting:giveUpRule(n)});return true}catch(e){const a=[400,413,422].includes(Object(e).status)&&plainerReport(r,e);if(a
+)return tell(t,{word:s,report:a},n);if(!isLeaseOver(e)){const i=`its ending was not noted: ${describe(e).message}`;S(
+`job ${t.id} (${t.type}) may run again: ${i}`,`unnoted ${t.type}`)}return false}}async function work(t,e,n,s){const{
+queue:r="default",concurrency:o=1,max:a=Infinity}=n;const i=s?Infinity:clock()+inMilliseconds(n.time??"50s","time");
+const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:u}=c;const l={done:0,failed:0};
+const d=new Set;const f=holdWatch(r,t,T,S);let[h,p,m]=[0,0,false];let y=false;let w;function start(s){const r=perform(s,
+c).then(({word:e,error:t,isNoted:n})=>{d.delete(r);if(e==="release"||e==="wait")w??=t;else l[
+n&&e==="complete"?"done":"failed"]++;if(t&&isRateLimit(t)&&s.limitKey===undefined&&!v()){p=clock()+Math.min(
+retryAfterOf(t)??1e3,pauseMax)}});d.add(r);h++}while(h<a&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
+p-clock());if(s?.aborted)break;const g=d.size>0;const b=s&&!y;const O=b?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock(
+)))):0;let e=[];try{({jobs:e}=await x(r,`/v1/queues/${segment(r)}/lease`,{worker:workerName(),types:[t],max:Math.min(
+o-d.size,a-h,1e3),lease:spanText(u),wait:spanText(O)},{wait:O,signal:b?s:undefined}));m=!e.length&&!s&&await f()}catch(e
+){if(!s&&!h||isNotImitated(e))throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))S(
+`the worker for '${t}' gets no jobs: ${describe(e).message}`);await sleep(1e3)}e.forEach(start);y=e.length>0;
+const k=!e.length&&!s&&!m;if(k&&!g)break;if(d.size&&(k||d.size>=o))await Promise.race(d)}await Promise.all(d);if(w&&!s
+)throw w;return l}async function answerPush(e,t,n){const s=await e.text();const r=n.key??variable("TRIBE_SIGNING_KEY",
+true);const o=[r,v()?.signingKey].filter(e=>e).join(" ");if(!o)S("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(
+!o||!await isSigned(e.headers,s,o))return new Response("Wrong signature",{status:401});const a=JSON.parse(s);if(
+a.type==="tribe.test")return new Response("{}");const i=findHandler(listHandlers("receive",t),a);if(!i
+)return new Response(`No handler for '${a.type}' in the queue '${a.queue}'`,{status:501});const c={...planOf(i.run,{
+...n,...i.options}),lease:pushLease,heartbeat:undefined};const u=new AbortController;const l=()=>u.abort(e.signal.reason
+);if(e.signal?.aborted)l();e.signal?.addEventListener("abort",l);const d=await attempt(a,c,u);const{word:f,report:h,
+error:p}=d;e.signal?.removeEventListener("abort",l);if(isSignal(p))throw p;if(f==="wait"||f==="release"){if(await tell(a
+,d,c))return new Response("{}",{status:202});return new Response("The job has steps left, and could not be released",{
+status:500})}if(isRetry(p)&&a.token&&await tell(a,d,c))return new Response("{}",{status:202});const{result:m,retry:y
 }=Object(h);const w=retryAfterOf(p);return new Response(JSON.stringify(f==="complete"?m:h),{
 status:f==="complete"?200:y===false?410:500,headers:w?{"Retry-After":`${Math.ceil(w/1e3)}`}:{}})}const t=(e,t,n
 )=>perform(e,planOf(t,n));async function processQueue(...e){const t=tasksOf("processQueue",e,"max time").map(({type:e,
 run:t,options:n})=>work(e,t,n));await Promise.allSettled(t);const s=await Promise.all(t);const n=n=>s.reduce((e,t)=>e+t[
 n],0);return{done:n("done"),failed:n("failed")}}function worker(...e){const t=typeof e[0]!=="string";const n=tasksOf(
 "worker",e,t?"outbox":"");const s=t?e[1]?.outbox?.relay():undefined;const r=n.map(()=>new AbortController);v(
-)?.workers.push(...r);const a=n.map(({type:t,run:e,options:n},s)=>work(t,e,n,r[s].signal).catch(e=>S(
+)?.workers.push(...r);const o=n.map(({type:t,run:e,options:n},s)=>work(t,e,n,r[s].signal).catch(e=>S(
 `the worker for '${t}' cannot start: ${describe(e).message}`)));return{async stop(){for(const e of r)e.abort();
-await Promise.all(a);await s?.stop()}}}return{runLeased:t,processQueue:processQueue,worker:worker,receive(t,n={}){
+await Promise.all(o);await s?.stop()}}}return{runLeased:t,processQueue:processQueue,worker:worker,receive(t,n={}){
 checkOptions("receive",n,"key timeout isFailure keepResult onError");listHandlers("receive",t);return e=>answerPush(e,t,
 n)}}}const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
 )}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `+`has no * or control character, and is not '.' or '..'`
 )}function channelPath(e){checkChannel(e);return`/v1/channels/${segment(e)}`}const shuffled=e=>e.map(e=>({url:e,
-rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,browserUrls:a
-}=e;const{askQueue:n}=jobRequestsOver(e);const o=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});return{
+rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,browserUrls:o
+}=e;const{askQueue:n}=jobRequestsOver(e);const a=(e,t={})=>n("channels",e,undefined,{...t,method:"POST"});return{
 async publish(e,t,n={}){checkOptions("publish",n,"idempotencyKey");checkKeys("publish",[e,n.idempotencyKey]);
-reportLosses(t,r,refuse);const{id:s}=await o(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",
+reportLosses(t,r,refuse);const{id:s}=await a(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",
 headers:idempotencyHeader(n.idempotencyKey)});return{id:s}},async grant(e,t={}){checkOptions("grant",t,"ttl");if(
 !Array.isArray(e))throw optionError("grant takes a list of channels");checkKeys("grant",e);e.forEach(checkChannel);
-const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await o(
-"/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(a())}},
-async revokeGrants(e){const{id:t}=await o(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
+const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,expiresAt:r}=await a(
+"/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(o())}},
+async revokeGrants(e){const{id:t}=await a(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
 const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};const refusalsInterval=1e3;
-function ownBreaker(r=clock){let a=[];let o={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i
-)i=r()+ownRule.openFor;return{allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;a=[]}o={
-since:o.count?o.since:t,count:e?o.count+1:0};a=[...a,{at:t,failed:e}].slice(-ownRule.calls).filter(
-e=>t-e.at<ownRule.window);const n=a.length===ownRule.calls&&a.filter(e=>e.failed).length*2>=a.length;
-const s=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}function ownProbes(){
+function ownBreaker(r=clock){let o=[];let a={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i
+)i=r()+ownRule.openFor;return{allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;o=[]}a={
+since:a.count?a.since:t,count:e?a.count+1:0};o=[...o,{at:t,failed:e}].slice(-ownRule.calls).filter(
+e=>t-e.at<ownRule.window);const n=o.length===ownRule.calls&&o.filter(e=>e.failed).length*2>=o.length;
+const s=a.count>=ownRule.inARow&&t-a.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}function ownProbes(){
 const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
-onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
+onReset:s}){let r=0;let o=0;s(()=>{r=0});const a=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(w,r,f,h){const{tryToAsk:a,batched:e,
-inBackground:t,warn:n,warnOfError:g}=r;const o=`/v1/breakers/${segment(w)}`;let p=ownBreaker();const m=ownProbes();
-const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let y;let b=0;r.onReset(()=>{p=ownBreaker();
-m.reset();i={state:"",heardAt:0,deniedUntil:0};y=undefined;b=0});function hear(e){if(e?.status!==200||!e.headers.get(
+r>1&&clock()<o+refusalsInterval)return;o=clock();a({})}}function makeBreaker(g,r,f,h){const{tryToAsk:o,batched:e,
+inBackground:t,warn:n,warnOfError:b}=r;const a=`/v1/breakers/${segment(g)}`;let p=ownBreaker();const m=ownProbes();
+const s=refusalCounter(a,r);let i={state:"",heardAt:0,deniedUntil:0};let y;let w=0;r.onReset(()=>{p=ownBreaker();
+m.reset();i={state:"",heardAt:0,deniedUntil:0};y=undefined;w=0});function hear(e){if(e?.status!==200||!e.headers.get(
 "Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;
-const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,heardAt:r,
-deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};y=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
-)m.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${o}/report`,{
+const r=clock();const o=n==="open"||n==="forced_open"||t.allow===false;i={state:n,heardAt:r,
+deniedUntil:o?r+inMilliseconds(s,"retryAfter"):0};y=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed"
+)m.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await o("POST",`${a}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
-await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
-async function askDuringBuild(){const e=hear(await a("POST",`${o}/report`,{body:'{"reports":[]}'}));return e?{
+await o("POST",`${a}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
+async function askDuringBuild(){const e=hear(await o("POST",`${a}/report`,{body:'{"reports":[]}'}));return e?{
 allow:!i.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
 const t=r.standIn()?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(m.letCallsPass()&&(
 !n||i.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
-i.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
-return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:i}
+i.heardAt<w+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
+return hear(await o("POST",`${a}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:i}
 ){const c=performance.now();const u=i?m.begin(y||ownRule.openFor):undefined;let l=false;function report(e,t){if(
-e==="failure"||e==="running")b=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
+e==="failure"||e==="running")w=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
 local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
 const d=y?after(y,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)||isRetry(e?.error)){if(i||l)report("ignored");return}f.operation(w,!e&&!n,performance.now()-c);if(
-t)h.maybeReportError(w,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
-r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(
-e.error).name,status:a,retryAfter:o&&spanText(o)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
+s||isSignal(e?.error)||isRetry(e?.error)){if(i||l)report("ignored");return}f.operation(g,!e&&!n,performance.now()-c);if(
+t)h.maybeReportError(g,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:o}=outcomeOf(e);if(
+r==="failure"||o)p.note(!(e.isMistake??isCallerError(e.error)));const a=retryAfterOf(e.error);report(r,{class:describe(
+e.error).name,status:o,retryAfter:a&&spanText(a)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
 `isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const k=(e,t)=>t&&blameOf(e
 )==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
-)return;const t=`a call through the breaker '${w}' returned a failure`;n(
+)return;const t=`a call through the breaker '${g}' returned a failure`;n(
 `${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}function refusal(){
 const e=i.deniedUntil-clock();const t=spanText(e>0&&!r.standIn()?e:ownRule.openFor);const n=new TribeError(
-`The circuit breaker '${w}' is open`,503,"breaker_open");return Object.assign(n,{breaker:w,retryAfter:t})}
+`The circuit breaker '${g}' is open`,503,"breaker_open");return Object.assign(n,{breaker:g,retryAfter:t})}
 async function guard(e,t,n,s){checkOptions("a breaker",s??{},
 "timeout throwCallerErrors throwIfTried isCallerError isFailure");const r=inMilliseconds(s?.timeout??Infinity,"timeout")
-const a=s?.throwIfTried??e;const o=await askPermission();if(!o.allow){if(n!==undefined&&!(a&&mayBeInJob()))return n;
-throw refusal()}const i=watch(o);try{const c=new AbortController;const u=await limited(r,c,()=>s?t(c.signal):t());
-const l=returnedError(u,s?.isFailure);const d=l??deniedResponse(u);const f=k(d,l!==undefined)&&!classify(d,s);
-const h=l&&{error:l,...s?.isFailure&&{isMistake:false}};i(h,f?d:undefined,d!==undefined);if(
-l&&n===undefined&&!s?.isFailure)warnOfReturned(l);return u}catch(l){const p=classify(l,s);
-const m=n===undefined||isSignal(l)||isRetry(l)||a||s?.throwCallerErrors&&(p??isCallerError(l));const y=k(l,!m
-)||!m&&isSchemaMismatch(l);i({error:l,isMistake:p},y&&!p?l:undefined);if(m)throw l;g(
-`the breaker '${w}' gave its fallback`,l);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
-undefined,true)}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r)
-a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
+const o=s?.throwIfTried??e;const a=countGuardedCall();const i=await askPermission();if(!i.allow){a();if(
+n!==undefined&&!(o&&mayBeInJob()))return n;throw refusal()}const c=watch(i);try{const u=new AbortController;
+const l=await limited(r,u,()=>s?t(u.signal):t());const d=returnedError(l,s?.isFailure);const f=d??deniedResponse(l);
+const h=k(f,d!==undefined)&&!classify(f,s);const p=d&&{error:d,...s?.isFailure&&{isMistake:false}};c(p,h?f:undefined,
+f!==undefined);if(d&&n===undefined&&!s?.isFailure)warnOfReturned(d);return l}catch(d){const m=classify(d,s);
+const y=n===undefined||isSignal(d)||isRetry(d)||o||s?.throwCallerErrors&&(m??isCallerError(d));const w=k(d,!y
+)||!y&&isSchemaMismatch(d);c({error:d,isMistake:m},w&&!m?d:undefined);if(y)throw d;b(
+`the breaker '${g}' gave its fallback`,d);return n}}return{call:guard.bind(undefined,false),callForEffect:guard.bind(
+undefined,true)}}function breakersOver(n,s,r){const o=new Map;function breaker(e){const t=o.get(e)??makeBreaker(e,n,s,r)
+o.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").callForEffect,safeEmailCall:breaker("email"
 ).callForEffect,safeDatabaseCall:breaker("database").call}}const bodyReaders=["json","formData","parseBody","text",
 "arrayBuffer","blob","bytes"];const bodyErrors=new WeakSet;const isBrokenBody=e=>bodyErrors.has(Object(e));
 function watchBody(e){if(!["POST","PUT","PATCH","DELETE"].includes(e?.method))return;for(const t of bodyReaders
-)watchReader(e,t);watchClones(e)}function watchReader(r,e){const a=r[e];if(typeof a!=="function")return;Reflect.set(r,e,
-async(...e)=>{const t=r.raw??r;const n=t.bodyUsed===false;try{return await a.apply(r,e)}catch(e){
+)watchReader(e,t);watchClones(e)}function watchReader(r,e){const o=r[e];if(typeof o!=="function")return;Reflect.set(r,e,
+async(...e)=>{const t=r.raw??r;const n=t.bodyUsed===false;try{return await o.apply(r,e)}catch(e){
 const s=!t.bodyUsed&&t.body?.locked;if(n&&!s||e?.name==="SyntaxError")bodyErrors.add(Object(e));throw e}})}
 function watchClones(e){const t=Object.getPrototypeOf(e)?.clone;if(
 typeof t!=="function"||Object.getOwnPropertyDescriptor(e,"clone"))return;Reflect.set(e,"clone",function(){
@@ -906,39 +922,39 @@ n==="REDIRECT"?307:404));if(isSignal(e))return undefined;if(hasVisitorLeft(e))re
 e))return 400;return typeof e?.getResponse==="function"?statusOf(e)??500:500}function metricsOver({tryToAsk:t,batched:e,
 inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
 const d=e=>shortened(e,80)||"unknown";const r=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
-const a=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
+const o=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
 Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
-const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
-);for(const[i]of a.filter(e=>!o.includes(e))){c(
+const o=Object.entries(s??{}).filter(([,e])=>e!==undefined);const a=o.filter(([e])=>labelName.test(e)).slice(0,labelsMax
+);for(const[i]of o.filter(e=>!a.includes(e))){c(
 `${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
-route:d(e),status:a(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
+name:d(t),value:n,labels:Object.fromEntries(a.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n,s)=>u({kind:"request",
+route:d(e),status:o(t),duration:r(n),method:requestMethods.find(e=>e===String(s).toUpperCase())}),query:e=>u({
 kind:"query",duration:r(e)}),user:e=>u({kind:"user",id:d(e)}),error(e,t){if(isSignal(e))return;const{name:n,message:s
 }=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)}})},operation:(e,t,n)=>u({kind:"operation",
 name:d(e),outcome:t?"success":"failure",duration:r(n)}),count:(e,t=1,n)=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n
-)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const o=new WeakMap;
+)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing",e,r(t),n)};const a=new WeakMap;
 function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}function maybeReportPassed(e){if(
 e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,n,e){const s=performance.now();
-const r={route:e,isErrorReported:false};o.set(n,r);const a=new Promise(e=>n.closed?e():n.once("close",e));l(a.then(()=>{
+const r={route:e,isErrorReported:false};a.set(n,r);const o=new Promise(e=>n.closed?e():n.once("close",e));l(o.then(()=>{
 const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(r.passedError),e);maybeReportPassed(r);
 f.request(r.route,r.status,e,t.method)}));return r}const i=(n,s)=>(...e)=>{const[t]=e;if(
 t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
-,t,n,s){const r=o.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
-)&&!r.status)r.passedError=e;else if(!isSignal(e))reportOnce(r,e,n);throw e}try{const a=s(e.map((e,t
-)=>t===2&&typeof e==="function"?i(r,e):e));return a instanceof Promise?a.catch(rethrow):a}catch(e){return rethrow(e)}}
-async function countAtReturn([a,o],i,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
-u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(
-Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r,Object(
-u?.req??a).method)};const t=i===undefined&&Object(o).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
+,t,n,s){const r=a.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
+)&&!r.status)r.passedError=e;else if(!isSignal(e))reportOnce(r,e,n);throw e}try{const o=s(e.map((e,t
+)=>t===2&&typeof e==="function"?i(r,e):e));return o instanceof Promise?o.catch(rethrow):o}catch(e){return rethrow(e)}}
+async function countAtReturn([o,a],i,e){const c=performance.now();const u=honoContextOf(o);for(const t of u?[u.req,
+u.req.raw]:[o])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(
+Object(u?.req??o).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r,Object(
+u?.req??o).method)};const t=i===undefined&&Object(a).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}
 try{const n=await e();const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{
 error:u.error}:undefined);return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}
-}function withMetrics(a,o){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
-)return countAtReturn(t,o,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,o??routeOf(String(s??r),{})
+}function withMetrics(o,a){return function(...t){const e=(e=t)=>o.apply(this,e);const n=outgoingOf(t[1]);if(!n
+)return countAtReturn(t,a,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,a??routeOf(String(s??r),{})
 ,e)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
-function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,o
-]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(
-n>=0&&i.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,i.length,`:${a}${Array.isArray(o)?"*":""}`);
+function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[o,a
+]of Object.entries(t).reverse()){const i=[a].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(
+n>=0&&i.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,i.length,`:${o}${Array.isArray(a)?"*":""}`);
 r=n}return s.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e){try{return decodeURIComponent(e)}catch{
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
@@ -946,10 +962,10 @@ typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"appli
 });const adminOver=({ask:h,warn:p})=>f=>async e=>{const{pathname:t,searchParams:n}=new URL(e.url);const s=Object.keys(
 adminRoutes).find(e=>t.replace(/\/$/,"").endsWith(e));if(!s)return respond(404,{error:"Not found"});if(!adminRoutes[s
 ].includes(e.method))return respond(405,{error:"Method not allowed"});const r=await f(e)===true;if(!r&&s!=="/api/health"
-)return respond(403,{error:"For administrators only"});const a=e.method==="POST";if(a&&!e.headers.get("Content-Type"
+)return respond(403,{error:"For administrators only"});const o=e.method==="POST";if(o&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const o=a?n.get("create"):null;const i=o===null?"":`?create=${encodeURIComponent(o||"true")}`;const c=await h(
-a?"POST":"GET",s+i,{patience:3e3,insist:true,...a&&{body:await e.text()}});if([401,403].includes(c.status)
+const a=o?n.get("create"):null;const i=a===null?"":`?create=${encodeURIComponent(a||"true")}`;const c=await h(
+o?"POST":"GET",s+i,{patience:3e3,insist:true,...o&&{body:await e.text()}});if([401,403].includes(c.status)
 )throw problemOf(c);if(r)return respond(c.status,c.text);const{status:u,score:l}=JSON.parse(c.text);return respond(
 c.status,{status:l===undefined?"unknown":u,score:l})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:d
 }=describe(e);p(`${s} cannot be served: ${d}`,s);return respond(503,{status:"unknown",...r&&{error:d}})}};
@@ -957,31 +973,31 @@ const valueTagsMax=32;const tagBytesMax=256;const ttlMax=inMilliseconds("36500d"
 function spanIn({query:e},t,n){return e.has(t)?inMilliseconds(e.get(t),t):n}function checkKey(e){if(!e||utf8Of(e
 ).length>keyBytesMax){throw new Refusal(400,"invalid_key",`A key must be 1 to ${keyBytesMax} bytes long.`)}}
 function checkTags(e){if(e.length>valueTagsMax||e.some(e=>!e||utf8Of(e).length>tagBytesMax)){throw new Refusal(422,
-"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:o,
-waitFor:n}){const i=new Map;const c=new Map;function fresh(e){const t=i.get(e);return t&&o()<t.freshUntil?t:undefined}
-function leaseOf(e){const t=c.get(e);return t&&o()<t.until?t:undefined}const a=(e,t={})=>({...answerWith(e?200:404,{},t
-),text:e?.text??""});function readOrLease(e,t){const n=i.get(e);if(fresh(e))return a(n);const s=n&&o(
-)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&a(s);const r=randomName();c.set(e,{token:r,until:o()+t,
-invalidatedTags:new Set});return a(s,{[leaseField]:r})}function drop(e){i.delete(e);c.delete(e)}return{
-async"GET /v1/cache/*"(e,t){checkKey(t);if(!e.query.has("refresh"))return a(fresh(t));return await n(()=>readOrLease(t,
-spanIn(e,"refresh",0)),spanIn(e,"wait",0))??a(undefined)},"POST /v1/cache/batch":({body:e})=>answerWith(200,{
+"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:a,
+waitFor:n}){const i=new Map;const c=new Map;function fresh(e){const t=i.get(e);return t&&a()<t.freshUntil?t:undefined}
+function leaseOf(e){const t=c.get(e);return t&&a()<t.until?t:undefined}const o=(e,t={})=>({...answerWith(e?200:404,{},t
+),text:e?.text??""});function readOrLease(e,t){const n=i.get(e);if(fresh(e))return o(n);const s=n&&a(
+)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&o(s);const r=randomName();c.set(e,{token:r,until:a()+t,
+invalidatedTags:new Set});return o(s,{[leaseField]:r})}function drop(e){i.delete(e);c.delete(e)}return{
+async"GET /v1/cache/*"(e,t){checkKey(t);if(!e.query.has("refresh"))return o(fresh(t));return await n(()=>readOrLease(t,
+spanIn(e,"refresh",0)),spanIn(e,"wait",0))??o(undefined)},"POST /v1/cache/batch":({body:e})=>answerWith(200,{
 results:JSON.parse(e).operations.map(({key:e})=>{const t=fresh(e);if(!t)return{status:404};
-const n=t.freshUntil<Infinity?spanText(t.freshUntil-o()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
+const n=t.freshUntil<Infinity?spanText(t.freshUntil-a()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
 ),"PUT /v1/cache/*"(e,t){checkKey(t);const n=e.query.getAll("tags");checkTags(n);if(spanIn(e,"ttl",0)>ttlMax
 )throw new Refusal(422,"invalid_parameter","ttl may be up to 36,500 days.");const[s,r]=[e.headers[leaseField],leaseOf(t)
 ];if(s&&s!==r?.token)throw new Refusal(409,"refresh_stale","The lease has ended.");c.delete(t);if(s&&n.some(
 e=>r?.invalidatedTags.has(e))){throw new Refusal(409,"refresh_stale","A tag was invalidated during the load.")}if(
-i.size>=imitatedValuesMax&&!i.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const a=o()+spanIn(e,
-"ttl",Infinity);i.set(t,{text:e.body,tags:n,freshUntil:a,keptUntil:a+spanIn(e,"stale",0)});return answerWith(201)},
+i.size>=imitatedValuesMax&&!i.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const o=a()+spanIn(e,
+"ttl",Infinity);i.set(t,{text:e.body,tags:n,freshUntil:o,keptUntil:o+spanIn(e,"stale",0)});return answerWith(201)},
 "DELETE /v1/cache/*/refresh"({headers:e},t){if(leaseOf(t)?.token===e[leaseField])c.delete(t);return answerWith(204)},
 "DELETE /v1/cache/*"(e,t){checkKey(t);drop(t);return answerWith(204)},"DELETE /v1/cache"({query:e}){const[t,n]=[e.get(
 "tag"),e.get("prefix")];if(t!==null&&n===null){checkTags([t]);for(const[s,r]of i)if(r.tags.includes(t))i.delete(s);for(
-const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...i.keys(),...c.keys()])if(
+const o of c.values())o.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...i.keys(),...c.keys()])if(
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
 queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
 const spawnBytesMax=5<<20;const sequenceKeyBytesMax=256;const jobTagsMax=10;const delaySpanMax="3650d";
-const delayMax=inMilliseconds(delaySpanMax,"delay");const excerptMax=60;const expecting=(r,a)=>(e,t)=>{if(a(e))return;
+const delayMax=inMilliseconds(delaySpanMax,"delay");const excerptMax=60;const expecting=(r,o)=>(e,t)=>{if(o(e))return;
 const n=JSON.stringify(e)??"nothing";const s=n.length>excerptMax?`${shortened(n,excerptMax)}…`:n;throw new Refusal(422,
 "invalid_body",`${t} expected ${r}, got ${s}`)};const allOf=(...e)=>(t,n)=>e.forEach(e=>e(t,n));const spanBetween=(t,n
 )=>expecting(`a duration from ${t} to ${n}`,e=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,"span"
@@ -992,112 +1008,120 @@ nameBytesMax);const eachName=(e,n)=>e.forEach((e,t)=>nameRule(e,`${n}/${t}`));co
 "a name other than . and ..",e=>e!=="."&&e!==".."));const integerIn=(t,n)=>expecting(`${t} to ${n}`,e=>Number.isInteger(
 e)&&e>=t&&e<=n);const oneOf=(...t)=>expecting(`one of ${t.map(e=>`"${e}"`).join(", ")}`,e=>t.includes(e));
 const timeBefore=(t,e)=>expecting(`a time within ${delaySpanMax} ${e}`,e=>timeOf(e)>=0&&timeOf(e)<=t());
-const notIn=e=>expecting(`no such option in ${e}`,()=>false);const objectOf=(a,...o)=>(e,t)=>{expecting("an object",
-e=>typeof e==="object")(e,t);for(const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(a
-).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown field`);if(s!=null)a[n](s,r);else if(o.includes(n
-))throw new Refusal(422,"invalid_body",`${r} is missing`)}};const limitRule=allOf(objectOf({key:nameRule,
-concurrency:integerIn(1,1e4),rate:objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","per")},"key"),
-expecting("concurrency, rate or both",e=>e.concurrency||e.rate));const backoffRule=allOf(objectOf({kind:oneOf("fixed",
-"linear","exponential"),base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),jitter:expecting("0 to 1",
-e=>typeof e==="number"&&e>=0&&e<=1)}),expecting("a max of at least base",e=>backoffOf({backoff:e}).base<=backoffOf({
-backoff:e}).max));const debounceRule=allOf(objectOf({key:nameRule,for:spanBetween("1ms","365d"),max:spanBetween(0,
-delaySpanMax)},"key","for"),expecting('a max at least as long as "for"',e=>debounceTimesOf(e).quiet<=debounceTimesOf(e
-).max));const uniqueRule=objectOf({key:nameRule,until:oneOf("finished","started","window"),window:spanBetween("1ms",
-"365d")},"key");const sequenceRule=(e,t)=>{const n=textUpTo(sequenceKeyBytesMax);const s=typeof e==="object"?objectOf({
-key:n,onDead:oneOf("continue","block")},"key"):n;s(e,t)};const followUpRules=()=>({type:nameRule,payload:()=>undefined,
-priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),
-limit:limitRule,backoff:backoffRule,expiresIn:spanBetween("1ms","365d")});const payloadBytesOf=e=>e?utf8Of(
-JSON.stringify(e.payload??null)).length:0;function checkJob(t,e,n="",s=payloadBytesMax){const r=objectOf(followUpRules()
-,"type");const a=(...e)=>expecting(`no ${e.join(" or ")} beside it`,()=>e.every(e=>!t[e]));objectOf({...followUpRules(),
-queue:queueRule,tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,delaySpanMax),runAt:allOf(a("delay")
-,timeBefore(()=>e+delayMax,"from now")),unique:uniqueRule,debounce:allOf(a("unique","delay","runAt"),debounceRule),
-replace:allOf(a("unique","debounce"),nameRule),sequence:sequenceRule,startBy:allOf(a("expiresIn"),timeBefore((
+const notIn=e=>expecting(`no such option in ${e}`,()=>false);const objectOf=(o,...a)=>(e,t)=>{expecting("an object",
+e=>typeof e==="object")(e,t);for(const n of[...a,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(o
+).includes(n))throw new Refusal(422,"invalid_body",`${r} is an unknown field`);if(s!=null)o[n](s,r);else if(a.includes(n
+))throw new Refusal(422,"invalid_body",`${r} is missing`)}};const rateCountMax=1e9;const limitNumberRules={
+concurrency:integerIn(1,1e4),rate:objectOf({count:integerIn(1,rateCountMax),per:spanBetween("1ms","30d")},"count","per")
+};const booleanRule=expecting("true or false",e=>typeof e==="boolean");const limitRule=allOf(objectOf({key:nameRule,
+...limitNumberRules,cost:integerIn(0,rateCountMax)},"key"),expecting("concurrency, rate or both",
+e=>e.concurrency||e.rate),expecting("a cost of at most the rate's count",e=>!(e.cost>e.rate?.count)));
+const backoffRule=allOf(objectOf({kind:oneOf("fixed","linear","exponential"),base:spanBetween("1ms","30d"),
+max:spanBetween("1ms","30d"),jitter:expecting("0 to 1",e=>typeof e==="number"&&e>=0&&e<=1)}),expecting(
+"a max of at least base",e=>backoffOf({backoff:e}).base<=backoffOf({backoff:e}).max));const debounceRule=allOf(objectOf(
+{key:nameRule,for:spanBetween("1ms","365d"),max:spanBetween(0,delaySpanMax)},"key","for"),expecting(
+'a max at least as long as "for"',e=>debounceTimesOf(e).quiet<=debounceTimesOf(e).max));const uniqueRule=objectOf({
+key:nameRule,until:oneOf("finished","started","window"),window:spanBetween("1ms","365d")},"key");const sequenceRule=(e,t
+)=>{const n=textUpTo(sequenceKeyBytesMax);const s=typeof e==="object"?objectOf({key:n,onDead:oneOf("continue","block")},
+"key"):n;s(e,t)};const followUpRules=()=>({type:nameRule,payload:()=>undefined,priority:integerIn(0,9),
+maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:limitRule,
+backoff:backoffRule,expiresIn:spanBetween("1ms","365d")});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(
+e.payload??null)).length:0;function checkJob(t,e,n="",s=payloadBytesMax){const r=objectOf(followUpRules(),"type");
+const o=(...e)=>expecting(`no ${e.join(" or ")} beside it`,()=>e.every(e=>!t[e]));objectOf({...followUpRules(),
+queue:queueRule,tags:tagsUpTo(jobTagsMax),onComplete:r,onDead:r,delay:spanBetween(0,delaySpanMax),runAt:allOf(o("delay")
+,timeBefore(()=>e+delayMax,"from now")),unique:uniqueRule,debounce:allOf(o("unique","delay","runAt"),debounceRule),
+replace:allOf(o("unique","debounce"),nameRule),sequence:sequenceRule,startBy:allOf(o("expiresIn"),timeBefore((
 )=>dueTimeOf(t,e)+delayMax,"after the job is due"))},"type")(t,n);if(payloadBytesOf(t.onComplete)+payloadBytesOf(
 t.onDead)>planBytesMax){throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(
 payloadBytesOf(t)>s){throw new Refusal(413,"payload_too_large",`The payload has more than ${s} bytes.`)}}
 function checkChildren(e,c,u){if(utf8Of(JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,
 "payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}const t=notIn("a child");const l=objectOf({
 tags:tagsUpTo(jobTagsMax-1),unique:t,debounce:t,replace:t,startBy:t});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,
-debounce:a,replace:o,startBy:i}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:a,replace:o,startBy:i},
+debounce:o,replace:a,startBy:i}=e;checkJob(e,u,`/jobs/${t}`);l({tags:s,unique:r,debounce:o,replace:a,startBy:i},
 `/jobs/${t}`);if(n&&n!==c)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}
-function checkSchedule(e,t,n){checkJob(e,n);const s=expecting("true or false",e=>typeof e==="boolean");objectOf({
-misfire:oneOf("fire_once","skip"),overlap:s})(t,"");const{tags:r,runAt:a,debounce:o,replace:i,startBy:c}=e;
-const u=notIn("a schedule");objectOf({tags:tagsUpTo(jobTagsMax-2),runAt:u,debounce:u,replace:u,startBy:u})({tags:r,
-runAt:a,debounce:o,replace:i,startBy:c},"/job");if(payloadBytesOf(e)>planBytesMax){throw new Refusal(422,"invalid_body",
-`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,max:t,lease:n}){objectOf({
-types:eachName,max:integerIn(1,1e3),lease:spanBetween("100ms","1d")})({types:e,max:t,lease:n},"")}
-function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
+function checkSchedule(e,t,n){checkJob(e,n);objectOf({misfire:oneOf("fire_once","skip"),overlap:booleanRule})(t,"");
+const{tags:s,runAt:r,debounce:o,replace:a,startBy:i}=e;const c=notIn("a schedule");objectOf({tags:tagsUpTo(jobTagsMax-2
+),runAt:c,debounce:c,replace:c,startBy:c})({tags:s,runAt:r,debounce:o,replace:a,startBy:i},"/job");if(payloadBytesOf(e
+)>planBytesMax){throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}
+function checkLimitChange(e,t){if(e.startsWith("tribe:"))throw new Refusal(400,"invalid_key",
+"Keys that begin with tribe: are Tribe's own.");objectOf({...limitNumberRules,paused:booleanRule})(t,"");if(
+!Object.keys(t).length)throw new Refusal(422,"invalid_body","give concurrency, rate or paused")}function checkLease({
+types:e,max:t,lease:n}){objectOf({types:eachName,max:integerIn(1,1e3),lease:spanBetween("100ms","1d")})({types:e,max:t,
+lease:n},"")}function retryRequestOf(e){const{if:t,from:n,...s}=JSON.parse(e);const[r]=Object.keys(s);if(r!==undefined
 )throw new Refusal(422,"invalid_body",`/${r} is an unknown field`);return{seen:t,from:n}}const jobStates=["scheduled",
-"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,a,o
-]=listFilters.map(e=>t.get(e)??undefined);const i=Boolean(r||a||o);const c=[e,n,r,o].every(e=>e===undefined||isJobName(e
-))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&i)&&(a===undefined||/^[0-9a-f]{16}$/.test(a));if(!c
-)throw new Refusal(422,"invalid_parameter","A filter needs a valid name, state or id.");if(o&&!e)throw new Refusal(422,
-"invalid_parameter","sequence needs queue.");return{queue:e,type:n,state:s,tag:r,parent:a,sequence:o}}
-function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"
-):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(Date.parse(e),s):s+inMilliseconds(
-t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t)return Math.max(Date.parse(t),n);
-return e?n+inMilliseconds(e,"expiresIn"):undefined}function backoffOf({backoff:e}){const[t,n]=[e?.base,e?.max].map(
-e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(jobDefaults.base,n??Infinity),max:n??Math.max(
-jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s}=backoffOf(t);const r={fixed:1,linear:e,
-exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}const traceTagPrefix="tribe:trace:";
-function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e))return undefined;try{const t=JSON.parse(e
-);const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
-function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=traceTagPrefix+s;
-const a=e.tags??[];const{onComplete:o,onDead:i}=e;const c=[o,i].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
-const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&o&&{onComplete:withTrace(o,t
-,true)},...u&&i&&{onDead:withTrace(i,t,true)}}}const askedWithTrace=(e,t)=>parseTrace(t)?{...e,headers:{...e.headers,[
-traceHeaderName]:t}}:e;function splitTrace(e){const t=e.tags??[];const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[
-0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,
-trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{
-onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;
-const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(409,"conflict",
-"A job keeps up to 1,000 steps, and 1 MiB of names and results.");const waitEndAt=e=>({until:e,runAt:new Date(e
-).toISOString()});function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t
-){t.state="notified";t.result=e}const isNotification=e=>e.state==="notified"&&!e.on&&!e.children;const mayBeSpawn=({
-state:e,result:t})=>e==="done"&&/^\{"count":\d+\}$/.test(JSON.stringify(t)??"");const labelOf=e=>stepLabel(
-e.state!=="done",e.name);const nameBytesOf=e=>utf8Of(e.name+(e.on?.join("\n")??"")).length;function notificationOf(e){
-const{name:t,result:n}=JSON.parse(e);nameRule(t,"/name");if(resultBytesOf(n)>resultMax)throw new Refusal(422,
-"invalid_body","/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{steps=new Map;bytes=0;list(){
-return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,
-state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax)throw new Refusal(422,"invalid_body",
-"A wait may last up to 3650 days.");const a=this.findWait(e,s);if(a&&a.children!==r)throw new Refusal(409,"conflict",
-"Another kind of wait has this name.");if(t&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict",
-"This name was notified.");const o=({state:e,notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(
-a&&a.until===undefined){if(!o(a))this.dropNotification(a);return Object.assign(a,waitEndAt(n))}if(a)return a;const[i
-]=this.list().filter(e=>o(e)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(i&&this.list().reduce((e,t
-)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";
-const u=this.put({name:e,state:c,...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(i)endWaitWith(i,u);return u}join(e
-,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(r||a.state==="waiting"))endJoinWith(
-s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(
-const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(
-409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
+"ready","held","leased","retrying","completed","dead","cancelled"];function filtersOf(t){const[e,n,s,r,o,a,i
+]=listFilters.map(e=>t.get(e)??undefined);const c=Boolean(r||o||a);const u=[e,n,r,a,i].every(
+e=>e===undefined||isJobName(e))&&(s===undefined||jobStates.includes(s)||s==="unfinished"&&c)&&(
+o===undefined||/^[0-9a-f]{16}$/.test(o));if(!u)throw new Refusal(422,"invalid_parameter",
+"A filter needs a valid name, state or id.");if(a&&!e)throw new Refusal(422,"invalid_parameter","sequence needs queue.")
+if(i&&(!e||a))throw new Refusal(422,"invalid_parameter","key needs queue, and no sequence.");return{queue:e,type:n,
+state:s,tag:r,parent:o,sequence:a,key:i}}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,
+max:e.max?inMilliseconds(e.max,"max"):10*t}}function dueTimeOf({runAt:e,debounce:t,delay:n},s){return e?Math.max(
+Date.parse(e),s):s+inMilliseconds(t?.for??n??0,"delay")}function startByOf({expiresIn:e,startBy:t},n){if(t
+)return Math.max(Date.parse(t),n);return e?n+inMilliseconds(e,"expiresIn"):undefined}function backoffOf({backoff:e}){
+const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
+jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
+}=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
+const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e)
+)return undefined;try{const t=JSON.parse(e);const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string"
+)?t:undefined}catch{return undefined}}function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s)
+)return e;const r=traceTagPrefix+s;const o=e.tags??[];const{onComplete:a,onDead:i}=e;const c=[a,i].reduce((e,t
+)=>t?e+payloadBytesOf(t)+r.length:e,0);const u=c<=planBytesMax;return{...e,...o.length+Number(n)<jobTagsMax&&{tags:[r,
+...o]},...u&&a&&{onComplete:withTrace(a,t,true)},...u&&i&&{onDead:withTrace(i,t,true)}}}const askedWithTrace=(e,t
+)=>parseTrace(t)?{...e,headers:{...e.headers,[traceHeaderName]:t}}:e;function splitTrace(e){const t=e.tags??[];
+const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),
+trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,
+...t.length&&{tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(
+e.onDead)}}}const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=(
+)=>new Refusal(409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");const waitEndAt=e=>({
+until:e,runAt:new Date(e).toISOString()});function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}
+function endJoinWith(e,t){t.state="notified";t.result=e}const isNotification=e=>e.state==="notified"&&!e.on&&!e.children
+const mayBeSpawn=({state:e,result:t})=>e==="done"&&/^\{"count":\d+\}$/.test(JSON.stringify(t)??"");
+const labelOf=e=>stepLabel(e.state!=="done",e.name);const nameBytesOf=e=>utf8Of(e.name+(e.on?.join("\n")??"")).length;
+function notificationOf(e){const{name:t,result:n}=JSON.parse(e);nameRule(t,"/name");if(resultBytesOf(n)>resultMax
+)throw new Refusal(422,"invalid_body","/result has more than 64 KiB");return{name:t,result:n}}class ImitatedSteps{
+steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
+step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,n,s,{on:t,children:r}){if(n>s+delayMax
+)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const o=this.findWait(e,s);if(
+o&&o.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
+t&&o?.state==="notified"&&!o.on)throw new Refusal(409,"conflict","This name was notified.");const a=({state:e,
+notifiedAt:t})=>e==="notified"&&t!==undefined&&Math.min(t,s)<=n;if(o&&o.until===undefined){if(!a(o)
+)this.dropNotification(o);return Object.assign(o,waitEndAt(n))}if(o)return o;const[i]=this.list().filter(e=>a(e
+)&&t?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(i&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(
+t.result):0),0)>=stepBytesMax){throw tooManySteps()}const c=n>s?"waiting":"elapsed";const u=this.put({name:e,state:c,
+...waitEndAt(n),...t&&{on:t},...r&&{children:r}});if(i)endWaitWith(i,u);return u}join(e,t,n,s){const r=!this.findWait(e,
+n);const o=this.wait(e,t,n,{children:true});if(s&&(r||o.state==="waiting"))endJoinWith(s,o);return o}endJoins(e,t){
+const n=this.list().filter(e=>e.children&&this.findWait(e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);
+return n.length>0}notify(t,e,n,s){const r=this.findWait(t,n);if(r?.on)throw new Refusal(409,"conflict",
+"This wait ends with one of its events.");if(r?.children)throw new Refusal(409,"conflict",
 "This wait ends with the job's children.");if(r&&r.state!=="waiting")return{step:r,endsWait:false};if(s
-)throw new Refusal(409,"conflict","The job has ended.");const a=this.put({...r,name:t,state:"notified",result:e,
-notifiedAt:n});const o=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
-const i of o)endWaitWith(a,i);return{step:a,endsWait:r!==undefined||o.length>0}}hasOpenWait(t){return this.list().some(
+)throw new Refusal(409,"conflict","The job has ended.");const o=this.put({...r,name:t,state:"notified",result:e,
+notifiedAt:n});const a=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
+const i of a)endWaitWith(o,i);return{step:o,endsWait:r!==undefined||a.length>0}}hasOpenWait(t){return this.list().some(
 e=>e.state==="waiting"&&e.until>t)}endOpenWaits(){for(const e of this.steps.values())if(e.state==="waiting"
 )e.state="elapsed"}forgetFrom(t,e){const n=this.list();const s=n.findIndex(e=>e.name===t&&!isNotification(e));if(s<0){
-const o="a step of this job, or a wait that no notification of its name has ended";throw new Refusal(422,"invalid_body",
-`/from: expected ${o}`)}const r=n.slice(0,s).map(e=>e.event);const a=n.slice(s).filter(e=>!isNotification(e)&&(
-e.state==="done"||!r.includes(e.name)));if(e&&a.some(mayBeSpawn)){throw new Refusal(422,"invalid_body",
-"/from: the job would add its children again: name a step after its spawn")}for(const i of a){this.steps.delete(labelOf(
+const a="a step of this job, or a wait that no notification of its name has ended";throw new Refusal(422,"invalid_body",
+`/from: expected ${a}`)}const r=n.slice(0,s).map(e=>e.event);const o=n.slice(s).filter(e=>!isNotification(e)&&(
+e.state==="done"||!r.includes(e.name)));if(e&&o.some(mayBeSpawn)){throw new Refusal(422,"invalid_body",
+"/from: the job would add its children again: name a step after its spawn")}for(const i of o){this.steps.delete(labelOf(
 i));this.bytes-=nameBytesOf(i)+resultBytesOf(i.result)}}dropNotification(e){this.steps.delete(labelOf(e));
 this.steps.set(labelOf(e),e);this.bytes-=resultBytesOf(e.result);e.state="elapsed";e.result=undefined}findWait(e,t){
 const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){
 const t=labelOf(e);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?nameBytesOf(e):0);if(
 s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);return e}}
-const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(e,t);const byTurn=(e,t
-)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace)||byId(e,t):t.priority-e.priority||byTime(e,t);
-class TurnHeap{order;turns=[];indexes=new Map;constructor(e){this.order=e}get first(){return this.turns[0]}add(e){
-this.settle(e,this.turns.push(e)-1)}remove(e){const t=this.indexes.get(e);if(t===undefined)return false;
-this.indexes.delete(e);const n=this.turns.pop();if(n!==e)this.settle(n,t);return true}settle(e,t){const{turns:n,order:s
-}=this;for(;;){const r=t-1>>1;const a=2*t+1;const o=a+1<n.length&&s(n[a+1],n[a])<0?a+1:a;const i=t>0&&s(e,n[r])<0;
-const c=o<n.length&&s(n[o],e)<0;if(!i&&!c)return this.place(e,t);const u=i?r:o;this.place(n[u],t);t=u}}place(e,t){
-this.turns[t]=e;this.indexes.set(e,t)}}class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);due=new Map;put(e){
-this.remove(e.id);this.turns.set(e.id,e);this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(
-!t||this.later.remove(t))return;const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(
-t.queue)}next(e,t,n){while(this.later.first&&this.later.first.runAt<=e)this.makeDue(this.later.first);for(;;){const[s
-]=t.flatMap(e=>this.heapsOf(e,n)).map(e=>e.first).sort(byTurn);if(!s||s.runAt<=e)return s?.id;this.put(s)}}
+const byId=(e,t)=>e.id<t.id?-1:1;const byTime=(e,t)=>e.runAt-t.runAt||byId(e,t);const byPlace=(e,t)=>(e.place??e.runAt
+)-(t.place??t.runAt)||byId(e,t);const byTurn=(e,t)=>e.keepsPlace||t.keepsPlace?Number(t.keepsPlace)-Number(e.keepsPlace
+)||byId(e,t):t.priority-e.priority||byPlace(e,t);class TurnHeap{order;turns=[];indexes=new Map;constructor(e){
+this.order=e}get first(){return this.turns[0]}add(e){this.settle(e,this.turns.push(e)-1)}remove(e){
+const t=this.indexes.get(e);if(t===undefined)return false;this.indexes.delete(e);const n=this.turns.pop();if(n!==e
+)this.settle(n,t);return true}settle(e,t){const{turns:n,order:s}=this;for(;;){const r=t-1>>1;const o=2*t+1;
+const a=o+1<n.length&&s(n[o+1],n[o])<0?o+1:o;const i=t>0&&s(e,n[r])<0;const c=a<n.length&&s(n[a],e)<0;if(!i&&!c
+)return this.place(e,t);const u=i?r:a;this.place(n[u],t);t=u}}place(e,t){this.turns[t]=e;this.indexes.set(e,t)}}
+class ImitatedTurns{turns=new Map;later=new TurnHeap(byTime);due=new Map;put(e){this.remove(e.id);this.turns.set(e.id,e)
+this.later.add(e)}remove(e){const t=this.turns.get(e);this.turns.delete(e);if(!t||this.later.remove(t))return;
+const n=this.due.get(t.type);const s=n.get(t.queue);s.remove(t);if(!s.first)n.delete(t.queue)}next(e,t,n){while(
+this.later.first&&this.later.first.runAt<=e)this.makeDue(this.later.first);for(;;){const s=(t??[...this.due.keys()]
+).flatMap(e=>this.heapsOf(e,n));const[r]=s.map(e=>e.first).sort(byTurn);if(!r||r.runAt<=e)return r?.id;this.put(r)}}
 nextOfEachQueue(t,n){this.next(t,[]);const e=new Set(n.flatMap(e=>[...this.due.get(e)?.keys()??[]]));return[...e
 ].flatMap(e=>this.next(t,n,e)??[])}heapsOf(e,t){const n=this.due.get(e);if(t===undefined)return[...n?.values()??[]];
 const s=n?.get(t);return s?[s]:[]}makeDue(e){const t=this.due.get(e.type)??new Map;const n=t.get(e.queue)??new TurnHeap(
@@ -1116,22 +1140,22 @@ const isCancellable=e=>isUnfinished(e)||isBlocking(e);function noteOutcome(e,t,n
 message:n.reason,detail:""});Object.assign(e.attempts.at(-1),{outcome:t},s&&{error:s});if(t!=="released"||e.attempts.at(
 -2)?.outcome!=="released")return;if(e.stepCounts[0]===e.steps.list().length)e.attempts.splice(-2,1)}function saveStep(e,
 t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}
-function childCountsOf({childStates:e}){const{waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:a=0}=e??{};return{
-unfinished:t+n,completed:s,dead:r,cancelled:a}}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);
+function childCountsOf({childStates:e}){const{waiting:t=0,leased:n=0,completed:s=0,dead:r=0,cancelled:o=0}=e??{};return{
+unfinished:t+n,completed:s,dead:r,cancelled:o}}function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);
 return t?undefined:n}function descendantsOf(e){const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}
 return t.slice(1)}const fieldsOf=e=>({id:e.id,queue:e.queue,type:e.given.type,payload:e.given.payload??null,
 ...splitTrace(e.given),attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(
 e.enqueuedAt),...e.cancelReason&&{[e.cancelReason]:true}});function shownParts(e){const{type:t,payload:n=null,queue:s,
-tags:r=[],...a}=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);const i={...a,...o?.length&&{tags:o}};
+tags:r=[],...o}=JSON.parse(JSON.stringify(e));const a=r?.filter(e=>e!==typedTag);const i={...o,...a?.length&&{tags:a}};
 return{type:t,payload:payloadOf({payload:n,tags:r}),options:i}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,
-runAt:r,attempt:a}){const{type:o,payload:i,options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const l={
-...c,...s&&{idempotencyKey:s}};return{id:e,type:o,payload:i,queue:t,options:l,runAt:new Date(r),attempt:a,...u&&{trace:u
+runAt:r,attempt:o}){const{type:a,payload:i,options:c}=shownParts(withoutTrace(n));const{trace:u}=splitTrace(n);const l={
+...c,...s&&{idempotencyKey:s}};return{id:e,type:a,payload:i,queue:t,options:l,runAt:new Date(r),attempt:o,...u&&{trace:u
 }}}const uniqueKeyOf=({queue:e,given:t})=>keyIn(e,t.type,t.unique.key);function checkIdempotencyKey(e,t){if(!isJobName(e
 ))throw new Refusal(422,t,"An Idempotency-Key has 1 to 512 bytes.")}class ImitatedKeys{now;uniqueKeys=new Map;
-replaceKeys=new Map;idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const[a,o]=[keyIn(e,n.type,t),
-JSON.stringify(n)];const i=this.idempotencyKeys.get(a);if(i&&this.now()<i.until){if(i.body===o)return i.answer;
+replaceKeys=new Map;idempotencyKeys=new Map;constructor(e){this.now=e}once(e,t,n,s,r){const[o,a]=[keyIn(e,n.type,t),
+JSON.stringify(n)];const i=this.idempotencyKeys.get(o);if(i&&this.now()<i.until){if(i.body===a)return i.answer;
 throw new Refusal(422,"idempotency_key_reused","This Idempotency-Key was already used with a different body.")}
-const c=r();this.idempotencyKeys.set(a,{body:o,answer:c,until:this.now()+inMilliseconds(s,"keyFor")});return c}
+const c=r();this.idempotencyKeys.set(o,{body:a,answer:c,until:this.now()+inMilliseconds(s,"keyFor")});return c}
 uniqueHolder(e,{type:t,unique:n}){const s=n&&this.uniqueKeys.get(keyIn(e,t,n.key));return s&&this.now(
 )<s.until?s.job:undefined}replaceable(e,t){const n=this.replaceKeys.get(replaceKeyOf(e,t)??"");
 return n?.state==="waiting"&&!n.attempts.length?n:undefined}isTakenOver(e){if(isUnfinished(e))return yieldsToNewer(e);
@@ -1156,7 +1180,7 @@ this.touched.add(t);if(isOneAtATime(e))this.sortLine(t)}noteChange(e){const t=li
 if(!n?.has(e))return;this.touched.add(t);if(e.state==="waiting"||e.state==="leased"||isBlocking(e))return;
 e.isBehind=false;n.delete(e);if(!n.size)this.lines.delete(t)}maybeHold(e){const t=lineNameOf(e);const[n]=this.lines.get(
 t)??[];if(n!==e)return;const s=this.host.now();const r=s+(e.state==="leased"?holdTime.max:holdTime.min);
-const a=this.holds.get(t)??[];a.push({id:e.id,token:e.token,since:s,until:r});this.holds.set(t,a);
+const o=this.holds.get(t)??[];o.push({id:e.id,token:e.token,since:s,until:r});this.holds.set(t,o);
 this.nextHoldEnd=Math.min(this.nextHoldEnd,r)}shortenHold(t,n){const e=this.holds.get(lineNameOf(t))?.find(
 e=>e.id===t.id&&e.token===n);if(!e)return;e.until=e.since+holdTime.min;this.nextHoldEnd=Math.min(this.nextHoldEnd,
 e.until)}endHoldsOf(t){this.keepHolds(lineNameOf(t),e=>e.id!==t.id)}admit(){this.endDueHolds();for(
@@ -1170,148 +1194,178 @@ if(e.token){if(this.isOutdated(e)&&this.isReplaceable(e))this.host.cancel(e,"rep
 e.isBehind=true;this.sortLine(lineNameOf(e));this.host.noteChange(e)}}isReplaceable(e){if(
 e.state!=="waiting"||e.runAt<=this.host.now())return false;const t=e.steps.list();const n=t.filter(
 e=>e.state==="waiting");return!t.length||isReleased(e)&&n.length>0&&!n.some(e=>e.children)}sortLine(e){this.lines.set(e,
-new Set([...this.lines.get(e)].sort(byAdmissionAndId)))}}const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];function limitOf({
-queue:e,given:t}){return t.limit&&{...t.limit,key:keyIn(e,t.limit.key)}}class ImitatedLimits{now;keys=new Map;
-lines=new ImitatedTurns;waiting=new Map;changeCount=0;constructor(e){this.now=e}noteChange(e){this.waiting.delete(e.id);
-this.lines.remove(e.id);const t=limitOf(e);if(!t)return;const n=this.keyOf(e);const s=++this.changeCount;
-const r=e.state!=="leased"&&n.running.delete(e);if(r&&t.concurrency)n.freed.push([this.now(),s]);if(isInLine(e)){
-this.waiting.set(e.id,{job:e,due:[e.runAt,s],wasPassed:false});this.lines.put({...turnOf(e),queue:t.key})}}takeSlot(e){
-if(!limitOf(e))return;if(!this.hasRoomFor(e))throw notImitated(`a job that waits for its limit '${e.given.limit.key}'`);
-const t=this.keyOf(e);if(this.slotFreedFor(e))t.freed.shift();t.starts=[...this.recentStartsOf(e),this.now()];
-t.running.add(e)}passerOf(t,e){const n=this.waiting.get(t.id);if(!n||n.wasPassed||t.keepsPlace||this.turnMomentOf(t
-)===n.due)return undefined;const s=this.lines.nextOfEachQueue(this.now(),e).map(e=>this.waiting.get(e).job).filter(
-e=>e.queue===t.queue&&priorityOf(e)===priorityOf(t)&&this.hasRoomFor(e)).reduce((e,t)=>byMoment(this.turnMomentOf(t),
-this.turnMomentOf(e))<0?t:e,t);n.wasPassed=s!==t;return n.wasPassed?s:undefined}turnMomentOf(e){const{due:t
-}=this.waiting.get(e.id);const n=this.slotFreedFor(e);return n&&byMoment(n,t)>0?n:t}slotFreedFor(e){const{running:t,
-freed:n}=this.keyOf(e);return t.size+n.length>=(limitOf(e).concurrency??Infinity)?n[0]:undefined}hasRoomFor(e){const{
-rate:t,concurrency:n}=limitOf(e);return this.recentStartsOf(e).length<(t?.count??Infinity)&&this.keyOf(e).running.size<(
-n??Infinity)}recentStartsOf(e){const t=this.now()-inMilliseconds(limitOf(e).rate?.per??0,"per");return this.keyOf(e
-).starts.filter(e=>e>t)}keyOf(e){const t=limitOf(e).key;if(!this.keys.has(t))this.keys.set(t,{running:new Set,starts:[],
-freed:[]});return this.keys.get(t)}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;
-let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");function imitatedJobs({now:d,
-waitFor:c}){const l=new Map;const r=new ImitatedTurns;const i=new ImitatedKeys(d);const a=new ImitatedLimits(d);
-const o=(e,t=d())=>t>=(deadlineToStart(e)??Infinity);const f=new ImitatedSequences({now:d,isTooLate:o,cancel:cancel,
-noteChange:e=>setState(e,e.state)});function setState(e,t){const{parent:n}=e;if(n){n.childStates[e.state]--;
-n.childStates[t]++}e.state=t;f.noteChange(e);if(isInLine(e))r.put(turnOf(e));else r.remove(e.id);a.noteChange(e)}
-function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n
-)return undefined;const s=dueTimeOf(t,d());const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;
-const a=n.runAt>d()||t.replace&&s>d();n.given=t;waitUntilDue(n,a?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(
-n.runAt,d()));return n}function checkRoomFor(e){if(l.size+e>imitatedJobsMax)throw notImitated(
-`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);const s=d();const r=dueTimeOf(t,s);const a={
-id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,
-attempts:[],steps:new ImitatedSteps};l.set(a.id,a);f.maybeJoin(a);setState(a,"waiting");i.noteNew(a);return a}
-function maybeAbsorb(e,t){const n=i.uniqueHolder(e,t);if(!n||n.state==="dead"||n.given.unique.until==="window")return n;
-if(n.state==="waiting"&&o(n)){cancel(n,"expired");return undefined}const s=startByOf(t,dueTimeOf(t,d()));
-n.startBy&&=s&&Math.max(s,n.startBy);return n}function enqueue(e,t,n){const s=e.queue??jobDefaults.queue;
-const r=withTrace(e,t);const a=maybeAbsorb(s,r)??maybeReplace(s,r);return a?{id:a.id,duplicate:true}:{id:add(s,r,n).id}}
-function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");return i.once(t.queue??jobDefaults.queue,n,t,
-r??"24h",()=>{const e=enqueue(t,s,r||n.endsWith(fillerKeyEnd)?undefined:n);return answerWith(e.duplicate?200:202,e)})}
-function enqueueOne(e){const t=JSON.parse(e.body);const n=e.headers["Idempotency-Key"];checkJob(t,d());
-checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,n,e)}function enqueueBatch(n){const e=JSON.parse(n.body)
-const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,
-"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{results:t.map(e=>enqueue(e,n.headers))});
-const a=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[t]))));const o=a.find(e=>e.problem);
-return answerWith(o?.status??202,{...o?.problem,results:a})}function maybeDiscard(e){const t=yieldsToNewer(e
-)?"replaced":o(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(e,t){for(;;){f.admit();
-const n=l.get(r.next(d(),e,t)??"");if(!n)return undefined;const s=a.passerOf(n,e)??n;if(!maybeDiscard(s))return s}}
-function lease(e){a.takeSlot(e);i.noteStart(e);setState(e,"leased");e.keepsPlace=false;e.token=nextSerial();
-e.stepCounts=[...e.stepCounts??[],e.steps.list().length].slice(-2);e.attempts=[...e.attempts,{number:++e.attempt,
-outcome:"running"}].slice(-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(JSON.stringify({
-...fieldsOf(e),token:e.token,limitKey:t?.key,...n&&{timeout:spanText(inMilliseconds(n,"timeout"))}}))}function stateOf(e
-){if(e.state!=="waiting")return e.state;if(e.isBehind)return"held";if(e.runAt<=d())return"ready";return e.attempts.at(-1
-)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e))
-)return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t
-){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e
-){const t=l.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){
-setState(e,t);e.finishedAt=d();e.keepsPlace=false;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={
-completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,
-parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}
-function cancel(e,t){if(e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}
-function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(
-t&&e.steps.endJoins(t,d())&&isReleased(e))h(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,
-leased:0,completed:0,dead:0,cancelled:0};for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],
-`parent:${e.id}`]});s.parent=e;e.children.push(s);e.childStates.waiting++}}function matching(e){const{queue:t,type:n,
-state:s,tag:r,parent:a,sequence:o}=filtersOf(e);const i=s==="unfinished";const c=a?l.get(a)?.children??[]:undefined;
-const u=o?c?[]:f.list(t,o):c??[...l.values()];return u.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type
-)&&(i?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e
-),...f.standingOf(e),state:stateOf(e),result:e.result});function listed(e){const t=stateOf(e);
+new Set([...this.lines.get(e)].sort(byAdmissionAndId)))}}const costOf=e=>e.given.limit?.cost??1;const givenNumbers=({
+concurrency:e,rate:t})=>({...e&&{concurrency:e},...t&&{rate:t}});class ImitatedLimitKey{running=new Set;freed=[];now;
+fromJobs={};override;starts=[];lastStartAt;constructor(e){this.now=e}get numbers(){return givenNumbers({
+...this.fromJobs,...this.override})}adopt(e){const t=this.period();this.fromJobs=givenNumbers(e);if(this.period()!==t
+)this.starts=[]}change(e){this.starts=this.recentStarts();const t={...this.override,...e};const n=givenNumbers(t);
+const s=Boolean(t.paused);const r=!s&&!n.concurrency&&!n.rate;this.override=r?undefined:{...n,paused:s,by:"test",
+at:new Date(this.now()).toISOString()}}holdOf(e){if(this.override?.paused)return"pause";if(this.running.size>=(
+this.numbers.concurrency??Infinity))return"concurrency";return this.rateOpensFor(e)===undefined?null:"rate"}noteStart(e
+){this.running.add(e);this.lastStartAt=this.now();this.starts=this.recentStarts();if(this.numbers.rate)this.starts.push(
+{token:e.token,at:this.now(),cost:costOf(e)})}refund(t){this.starts=this.starts.filter(({token:e})=>e!==t.token)}
+details(e,t,n,s){const{numbers:r,override:o,lastStartAt:a}=this;const i=t>0||this.running.size>0||this.spent()>0;if(
+!i&&!o)return undefined;const c=o?.paused??false;const u=c?"pause":s[0]?this.holdOf(s[0]):null;const l=s.reduce((e,t
+)=>Math.min(e,t.runAt),Infinity);return{key:e,...r,paused:c,...o&&{override:o},fromJobs:this.fromJobs,
+running:this.running.size,ready:n,held:s.length,...r.rate&&{spent:this.spent()},longestWait:s.length?spanText(this.now(
+)-l):null,heldBy:u,...a&&{lastStartAt:new Date(a).toISOString()},...u==="rate"&&{heldUntil:new Date(this.rateOpensFor(s[
+0])).toISOString()}}}rateOpensFor(e){const t=this.numbers.rate?.count??Infinity;let n=this.spent()+Math.min(Math.max(
+costOf(e),1),t)-t;if(n<=0)return undefined;return this.recentStarts().find(({cost:e})=>(n-=e)<=0).at+this.period()}
+spent(){return this.recentStarts().reduce((e,{cost:t})=>e+t,0)}recentStarts(){const t=this.now()-this.period();
+return this.starts.filter(({at:e})=>e>t)}period(){return inMilliseconds(this.numbers.rate?.per??0,"per")}}
+const byMoment=(e,t)=>e[0]-t[0]||e[1]-t[1];const lineOf=({queue:e,given:t})=>keyIn(e,t.limit?.key??"");
+const turnInLineOf=e=>({...turnOf(e),queue:lineOf(e),...e.given.limit&&{place:e.place??e.runAt}});class ImitatedLimits{
+now;keys=new Map;lines=new ImitatedTurns;waiting=new Map;adopted=new WeakSet;changeCount=0;routes={
+"GET /v1/queues/*/limits/*":(e,t,n)=>{const s=this.detailsOf(t,n);if(!s)throw new Refusal(404,"not_found",
+"This key has neither an unfinished job nor an override.");return answerWith(200,s)},"PUT /v1/queues/*/limits/*":({
+body:e},t,n)=>{this.change(t,n,JSON.parse(e));return answerWith(200)},"DELETE /v1/queues/*/limits/*":(e,t,n)=>{
+this.change(t,n,{concurrency:null,rate:null,paused:false});return answerWith(204)}};constructor(e){this.now=e}
+noteChange(e){const t=++this.changeCount;this.waiting.delete(e.id);this.lines.remove(e.id);if(isInLine(e)){
+this.waiting.set(e.id,{job:e,due:[e.runAt,t],wasPassed:false});this.lines.put(turnInLineOf(e))}const n=this.keyOf(e);if(
+!n)return;if(!this.adopted.has(e.given))n.adopt(e.given.limit);this.adopted.add(e.given);
+const s=e.state!=="leased"&&n.running.delete(e);if(s&&n.numbers.concurrency)n.freed.push([this.now(),t])}takeSlot(e){
+const t=this.keyOf(e);if(this.slotFreedFor(e))t?.freed.shift();t?.noteStart(e)}refund(e){this.keyOf(e)?.refund(e)}
+isHeld(e){const t=this.keyOf(e);return t!==undefined&&[e,this.firstBeside(e)].some(e=>t.holdOf(e))}choose(e,t,n){if(
+!e.given.limit)return e;const s=!this.isHeld(this.firstBeside(e,t))?e:this.firstsOfLines(t,n).sort((e,t)=>byTurn(turnOf(
+e),turnOf(t))).find(e=>!this.isHeld(e));if(!s?.given.limit)return s;const r=this.passerOf(s,t);this.waiting.get(s.id
+).wasPassed=r!==undefined;return r??this.firstBeside(s,t)}firstBeside(e,t){return this.waiting.get(this.lines.next(
+this.now(),t,lineOf(e))).job}firstsOfLines(e,t){return this.lines.nextOfEachQueue(this.now(),e).map(e=>this.waiting.get(
+e).job).filter(e=>e.queue===(t??e.queue))}passerOf(t,e){const n=this.waiting.get(t.id);if(
+n.wasPassed||t.keepsPlace||this.turnMomentOf(t)===n.due)return undefined;const s=(e,t)=>byMoment(this.turnMomentOf(e),
+this.turnMomentOf(t))<0;const r=this.firstsOfLines(e,t.queue).filter(e=>e.given.limit&&priorityOf(e)===priorityOf(t)
+).reduce((e,t)=>s(t,e)&&!this.isHeld(t)?t:e,t);return lineOf(r)===lineOf(t)?undefined:r}turnMomentOf(e){const{due:t
+}=this.waiting.get(e.id);const n=this.slotFreedFor(e);return n&&byMoment(n,t)>0?n:t}slotFreedFor(e){const t=this.keyOf(e
+);if(!t)return undefined;return t.running.size+t.freed.length>=(t.numbers.concurrency??Infinity)?t.freed[0]:undefined}
+change(e,t,n){checkLimitChange(t,n);this.keyNamed(keyIn(e,t)).change(n)}detailsOf(e,t){const n=keyIn(e,t);const s=[
+...this.waiting.values()].map(({job:e})=>e).filter(e=>lineOf(e)===n);const r=s.filter(e=>e.runAt<=this.now());
+const o=r.filter(e=>this.isHeld(e)).sort((e,t)=>byTurn(turnInLineOf(e),turnInLineOf(t)));return this.keys.get(n
+)?.details(t,s.length,r.length-o.length,o)}keyOf(e){return e.given.limit?this.keyNamed(lineOf(e)):undefined}keyNamed(e){
+if(!this.keys.has(e))this.keys.set(e,new ImitatedLimitKey(this.now));return this.keys.get(e)}}const imitatedJobsMax=1e5;
+const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16
+).padStart(16,"0");function imitatedJobs({now:d,waitFor:c}){const f=new Map;const r=new ImitatedTurns;
+const i=new ImitatedKeys(d);const o=new ImitatedLimits(d);const a=(e,t=d())=>t>=(deadlineToStart(e)??Infinity);
+const h=new ImitatedSequences({now:d,isTooLate:a,cancel:cancel,noteChange:e=>setState(e,e.state)});function setState(e,t
+){const{parent:n}=e;if(n){n.childStates[e.state]--;n.childStates[t]++}e.state=t;h.noteChange(e);if(isInLine(e))r.put(
+turnOf(e));else r.remove(e.id);o.noteChange(e)}function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}
+function maybeReplace(e,t){const n=i.replaceable(e,t);if(!n)return undefined;const s=dueTimeOf(t,d());
+const r=t.debounce?n.enqueuedAt+debounceTimesOf(t.debounce).max:Infinity;const o=n.runAt>d()||t.replace&&s>d();n.given=t
+waitUntilDue(n,o?Math.min(s,r):n.runAt);n.startBy=startByOf(t,Math.max(n.runAt,d()));return n}function checkRoomFor(e){
+if(f.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);
+const s=d();const r=dueTimeOf(t,s);const o={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
+enqueuedAt:s,runAt:r,startBy:startByOf(t,r),attempt:0,attempts:[],steps:new ImitatedSteps};f.set(o.id,o);h.maybeJoin(o);
+setState(o,"waiting");i.noteNew(o);return o}function maybeAbsorb(e,t){const n=i.uniqueHolder(e,t);if(
+!n||n.state==="dead"||n.given.unique.until==="window")return n;if(n.state==="waiting"&&a(n)){cancel(n,"expired");
+return undefined}const s=startByOf(t,dueTimeOf(t,d()));n.startBy&&=s&&Math.max(s,n.startBy);return n}function enqueue(e,
+t,n){const s=e.queue??jobDefaults.queue;const r=withTrace(e,t);const o=maybeAbsorb(s,r)??maybeReplace(s,r);return o?{
+id:o.id,duplicate:true}:{id:add(s,r,n).id}}function enqueueOnce(t,n,{headers:s,query:e}){const r=e.get("keyFor");
+return i.once(t.queue??jobDefaults.queue,n,t,r??"24h",()=>{const e=enqueue(t,s,r||n.endsWith(fillerKeyEnd)?undefined:n);
+return answerWith(e.duplicate?200:202,e)})}function enqueueOne(e){const t=JSON.parse(e.body);const n=e.headers[
+"Idempotency-Key"];checkJob(t,d());checkIdempotencyKey(n,"invalid_parameter");return enqueueOnce(t,n,e)}
+function enqueueBatch(n){const e=JSON.parse(n.body);const{jobs:t,keys:s,traces:r}=e;t.forEach((e,t)=>checkJob(e,d(),
+`/jobs/${t}`));s?.forEach(e=>checkIdempotencyKey(e,"invalid_body"));checkRoomFor(t.length);if(!s)return answerWith(202,{
+results:t.map(e=>enqueue(e,n.headers))});const o=t.map((e,t)=>batchResultOf(()=>enqueueOnce(e,s[t],askedWithTrace(n,r?.[
+t]))));const a=o.find(e=>e.problem);return answerWith(a?.status??202,{...a?.problem,results:o})}function maybeDiscard(e
+){const t=yieldsToNewer(e)?"replaced":a(e)?"expired":undefined;if(t)cancel(e,t);return t!==undefined}function nextDue(e,
+t){for(;;){h.admit();const n=f.get(r.next(d(),e,t)??"");const s=n&&o.choose(n,e,t);if(!s||!maybeDiscard(s))return s}}
+function lease(e){e.token=nextSerial();e.place??=e.runAt;o.takeSlot(e);i.noteStart(e);setState(e,"leased");
+e.keepsPlace=false;e.stepCounts=[...e.stepCounts??[],e.steps.list().length].slice(-2);e.attempts=[...e.attempts,{
+number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);const{limit:t,timeout:n}=e.given;return JSON.parse(
+JSON.stringify({...fieldsOf(e),token:e.token,limitKey:t?.key,accepts:["refund"],...n&&{timeout:spanText(inMilliseconds(n
+,"timeout"))}}))}function stateOf(e){if(e.state!=="waiting")return e.state;if(e.isBehind)return"held";if(e.runAt<=d()
+)return o.isHeld(e)?"held":"ready";return e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}
+function stateTimeOf(e){if(["ready","held","leased"].includes(stateOf(e)))return{};return e.state==="waiting"?{
+runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}}function isAsSeen(e,t){const{runAt:n,finishedAt:s
+}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s)?.toISOString()}function known(e){const t=f.get(e);if(!t
+)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){setState(e,t);e.finishedAt=d();
+e.keepsPlace=false;e.place=undefined;i.noteEnd(e);if(e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,
+dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,
+attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function cancel(e,t){if(
+e.state==="leased")e.attempts.at(-1).outcome="cancelled";e.cancelReason=t;end(e,"cancelled")}function maybeWake(e){if(
+e.state==="completed"||e.state==="cancelled")return;const t=joinResultOf(e);if(t&&e.steps.endJoins(t,d())&&isReleased(e)
+)l(e,0)}function addChildren(e,t){e.children??=[];e.childStates??={waiting:0,leased:0,completed:0,dead:0,cancelled:0};
+for(const n of t){const s=add(e.queue,{...n,tags:[...n.tags??[],`parent:${e.id}`]});s.parent=e;e.children.push(s);
+e.childStates.waiting++}}function matching(e){const{queue:t,type:n,state:s,tag:r,parent:o,sequence:a,key:i}=filtersOf(e)
+const c=s==="unfinished";const u=o?f.get(o)?.children??[]:undefined;const l=a?u?[]:h.list(t,a):u??[...f.values()];
+return l.filter(e=>e.queue===(t??e.queue)&&e.given.type===(n??e.given.type)&&(!i||e.given.limit?.key===i)&&(
+c?isUnfinished(e):!s||stateOf(e)===s)&&(!r||e.given.tags?.includes(r)))}const u=e=>({...fieldsOf(e),...stateTimeOf(e),
+...h.standingOf(e),state:stateOf(e),result:e.result});function listed(e){const t=stateOf(e);
 const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;
 return{...u(e),lastError:s,trace:undefined}}function heldWith(e,t){const n=known(t);
 const s=n.state==="cancelled"&&n.token===e;if(s)throw new Refusal(409,"job_cancelled","The job has been cancelled.");if(
-n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
-body:e},t)=>{const n=JSON.parse(e);if(r!=="running")f.shortenHold(known(t),n.token);const s=heldWith(n.token,t);
-noteOutcome(s,r,n);a(s,n);return answerWith(200,{state:stateOf(s)})};const h=(e,t)=>waitUntilDue(e,d()+t);
-function putBackOrExpire(e,t){if(o(e,d()+t))cancel(e,"expired");else h(e,t)}const n=e=>stateOf(e
+n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,o)=>({
+body:e},t)=>{const n=JSON.parse(e);if(r!=="running")h.shortenHold(known(t),n.token);const s=heldWith(n.token,t);
+noteOutcome(s,r,n);o(s,n);return answerWith(200,{state:stateOf(s)})};const l=(e,t)=>waitUntilDue(e,d()+t);
+function putBackOrExpire(e,t){if(a(e,d()+t))cancel(e,"expired");else l(e,t)}const n=e=>stateOf(e
 )==="scheduled"&&e.steps.hasOpenWait(d());function reasonToSpare(e,t){if(e.state==="completed"
-)return"The job has completed.";if(!t&&n(e))return"The job is in one of its waits.";if(f.isOvertaken(e)
+)return"The job has completed.";if(!t&&n(e))return"The job is in one of its waits.";if(h.isOvertaken(e)
 )return"Its sequence has gone on, so later jobs may have run.";return i.isTakenOver(e
 )?"A newer job has taken its key.":undefined}function notify(e,{name:t,result:n}){const{step:s,endsWait:r
-}=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))h(e,0);return answerWith(200,s
+}=e.steps.notify(t,n,d(),["completed","cancelled"].includes(e.state));if(r&&isReleased(e))l(e,0);return answerWith(200,s
 )}function cancelWithChildren(e,t){const n=t.get("children")==="false"?[]:descendantsOf(e).filter(isUnfinished);if(
-t.has("force"))f.endHoldsOf(e);else f.maybeHold(e);if(isCancellable(e))cancel(e);for(const s of n)cancel(s);
+t.has("force"))h.endHoldsOf(e);else h.maybeHold(e);if(isCancellable(e))cancel(e);for(const s of n)cancel(s);
 return n.length}const p=()=>new Refusal(409,"conflict","The job's current state does not allow this.");const m={
-"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,async"POST /v1/queues/*/lease"({body:e,signal:t},n){
-const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;const i=await c(()=>{const t=[];for(
-let e;t.length<a&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(o,"wait"),t);
+...o.routes,"POST /v1/jobs":enqueueOne,"POST /v1/jobs/batch":enqueueBatch,async"POST /v1/queues/*/lease"({body:e,
+signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:o,wait:a}=s;const i=await c(()=>{const t=[];for(
+let e;t.length<o&&(e=nextDue(r,n));)t.push(lease(e));return t.length?t:undefined},inMilliseconds(a,"wait"),t);
 return answerWith(200,{jobs:i??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
 "POST /v1/jobs/*/extend":e("running",(e,{progress:t})=>{e.progress=t??e.progress}),"POST /v1/jobs/*/complete":e(
 "completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{
 error:t,retry:n,retryIn:s,retryAfter:r=0})=>{if(n===false||e.attempt>=attemptsMaxOf(e))return end(e,"dead",{error:t});
-if(!e.steps.list().length&&f.isOutdated(e))return cancel(e,"replaced");const a=Math.max(pauseAfter(e.attempt,e.given),
-inMilliseconds(r,"retryAfter"));putBackOrExpire(e,s?inMilliseconds(s,"retryIn"):a)}),"POST /v1/jobs/*/release":e(
-"released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");e.keepsPlace=n===0&&e.savedWith===e.token
-putBackOrExpire(e,n)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).settlements.map(({id:e,outcome:t,...n}
-)=>batchResultOf(()=>m[`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},
-"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
-token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
-"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a}=JSON.parse(e);const o=heldWith(s,n);
-checkChildren(a,o.queue,d());checkRoomFor(a.length);const{step:i,isNew:c}=saveStep(o,r,{count:a.length});if(c
-)addChildren(o,a.map(e=>withTrace(e,t,true)));return answerWith(200,i)},"POST /v1/jobs/*/wait"({body:e},t){const{
-token:n,name:s,delay:r,runAt:a,on:o,children:i}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):d(
-)+inMilliseconds(r,"delay");const l=i?c.steps.join(s,u,d(),joinResultOf(c)):c.steps.wait(s,u,d(),{on:o});if(
-l.state==="waiting"){noteOutcome(c,"released",{});c.attempt--;waitUntilDue(c,l.until)}return answerWith(200,l)},
-"POST /v1/jobs/*/notify":({body:e},t)=>notify(known(t),notificationOf(e)),"POST /v1/jobs/notify"({body:e,query:t}){
-const n=notificationOf(e);const s={unfinished:0,notified:0,notifiedFinished:0};for(const r of matching(t)){const{state:a
-}=Object(batchResultOf(()=>notify(r,n)));if(isUnfinished(r))s.unfinished++;if(a==="notified")s[isUnfinished(r
-)?"notified":"notifiedFinished"]++}return answerWith(200,{...s,next:null})},"GET /v1/jobs"({query:e}){const t=matching(e
-).map(listed);return answerWith(200,{items:e.has("sequence")?t:t.reverse(),next:null})},"GET /v1/jobs/*"({query:e},t){
-if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter",
-"wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
-"waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...u(n),attempts:n.attempts,
-progress:n.progress,...s&&{startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},...n.children&&{
-children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get("children");
-const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw p();return answerWith(200,{state:n.state,
-...s!=="false"&&{cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);const n=t.filter(
-isCancellable).length;for(const s of t.reverse())cancelWithChildren(s,e);return answerWith(200,{jobs:n,next:null,
-parents:[]})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);const a=known(n);if(
-a.state==="leased"||a.isBehind||s&&!isAsSeen(a,s))throw p();if(r&&a.state==="completed")throw p();const o=t.get("force"
-)==="true"?undefined:reasonToSpare(a,r);if(o)throw new Refusal(409,"job_spared",o);if(r)a.steps.forgetFrom(r,Boolean(
-a.children));if(isReleased(a))a.steps.endOpenWaits();if(a.state!=="waiting"){a.attempt=0;a.token=undefined;
-a.result=undefined}a.startBy=undefined;a.cancelReason=undefined;i.noteRetry(a);f.maybeJoin(a);if(stateOf(a)!=="ready")h(
-a,0);return answerWith(200)}};function withAdmission(e){f.admit();const t=e();f.admit();return t}return{
-routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))])),waiting:(
-)=>withAdmission(()=>[...l.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e,t){const n=nextDue(e,t);
-return n&&{leased:lease(n),shown:shownJob(n),isDead:()=>n.state==="dead"}}}}const eventBytesMax=16<<10;
-const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax="1h";
-const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
-function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+if(!e.steps.list().length&&h.isOutdated(e))return cancel(e,"replaced");const o=Math.max(pauseAfter(e.attempt,e.given),
+inMilliseconds(r,"retryAfter"));putBackOrExpire(e,s?inMilliseconds(s,"retryIn"):o)}),"POST /v1/jobs/*/release":e(
+"released",(e,{retryIn:t=0,refund:n})=>{e.attempt--;const s=inMilliseconds(t,"retryIn");
+e.keepsPlace=s===0&&e.savedWith===e.token;if(n)o.refund(e);if(s===0&&!e.keepsPlace)e.place=undefined;putBackOrExpire(e,s
+)}),"POST /v1/jobs/settle"(s){const e=JSON.parse(s.body).settlements.map(({id:e,outcome:t,...n})=>batchResultOf(()=>m[
+`POST /v1/jobs/*/${t}`]({...s,body:JSON.stringify(n)},e)));return answerWith(200,{results:e})},"GET /v1/jobs/*/steps":(e
+,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r
+}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e,headers:t},n
+){const{token:s,name:r,jobs:o}=JSON.parse(e);const a=heldWith(s,n);checkChildren(o,a.queue,d());checkRoomFor(o.length);
+const{step:i,isNew:c}=saveStep(a,r,{count:o.length});if(c)addChildren(a,o.map(e=>withTrace(e,t,true)));
+return answerWith(200,i)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,runAt:o,on:a,children:i
+}=JSON.parse(e);const c=heldWith(n,t);const u=o?Date.parse(o):d()+inMilliseconds(r,"delay");const l=i?c.steps.join(s,u,
+d(),joinResultOf(c)):c.steps.wait(s,u,d(),{on:a});if(l.state==="waiting"){noteOutcome(c,"released",{});c.attempt--;
+waitUntilDue(c,l.until)}return answerWith(200,l)},"POST /v1/jobs/*/notify":({body:e},t)=>notify(known(t),notificationOf(
+e)),"POST /v1/jobs/notify"({body:e,query:t}){const n=notificationOf(e);const s={unfinished:0,notified:0,
+notifiedFinished:0};for(const r of matching(t)){const{state:o}=Object(batchResultOf(()=>notify(r,n)));if(isUnfinished(r)
+)s.unfinished++;if(o==="notified")s[isUnfinished(r)?"notified":"notifiedFinished"]++}return answerWith(200,{...s,
+next:null})},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has("sequence"
+)?t:t.reverse(),next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
+throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
+n))throw notImitated("waiting for a job to end");const s=deadlineToStart(n);return answerWith(200,{...u(n),
+attempts:n.attempts,progress:n.progress,...s&&{startBy:new Date(s)},...isOneAtATime(n)&&{oneAtATime:true},
+...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t);const s=e.get(
+"children");const r=cancelWithChildren(n,e);if(n.state!=="cancelled"&&!r&&s!=="true")throw p();return answerWith(200,{
+state:n.state,...s!=="false"&&{cancelledChildren:r}})},"POST /v1/jobs/cancel"({query:e}){const t=matching(e);
+const n=t.filter(isCancellable).length;for(const s of t.reverse())cancelWithChildren(s,e);return answerWith(200,{jobs:n,
+next:null,parents:[]})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const{seen:s,from:r}=retryRequestOf(e);
+const o=known(n);if(o.state==="leased"||o.isBehind||s&&!isAsSeen(o,s))throw p();if(r&&o.state==="completed")throw p();
+const a=t.get("force")==="true"?undefined:reasonToSpare(o,r);if(a)throw new Refusal(409,"job_spared",a);if(r
+)o.steps.forgetFrom(r,Boolean(o.children));if(isReleased(o))o.steps.endOpenWaits();if(o.state!=="waiting"){o.attempt=0;
+o.token=undefined;o.result=undefined}o.startBy=undefined;o.cancelReason=undefined;i.noteRetry(o);h.maybeJoin(o);if(
+o.state!=="waiting"||o.runAt>d())l(o,0);return answerWith(200)}};function withAdmission(e){h.admit();const t=e();
+h.admit();return t}return{routes:Object.fromEntries(Object.entries(m).map(([e,t])=>[e,(...e)=>withAdmission(()=>t(...e))
+])),waiting:()=>withAdmission(()=>[...f.values()].filter(e=>e.state==="waiting").map(shownJob)),leaseNext(e,t){
+const n=nextDue(e,t);return n&&{leased:lease(n),shown:shownJob(n),isDead:()=>n.state==="dead"}}}}
+const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
+const grantTimeMax="1h";const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const o=[];const s=[]
+const u=new Map;function record(e,t){const n=c.length+o.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
 s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
-`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&i(
-)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
-return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:o,body:e,until:i(
-)+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const o=u.get(r);if(o&&i(
+)<=o.until){if(o.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
+return answerWith(200,{id:o.id})}const a=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:a,body:e,until:i(
+)+eventKeyTime});return answerWith(200,{id:a})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
 "POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
 t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}spanBetween("1ms",grantTimeMax)(n,"/ttl");const r=new Date(i()+s);
-record(a,{channels:t,expiresAt:r});return answerWith(200,{grant:randomName(),expiresAt:r})}};return{events:c,grants:a,
-revocations:s,routes:e}}const imitatedWaitsMax=1e4;function testClock(){let t=0;let a=false;const o=[];const i=(
-)=>Date.now()+t;function wake(){for(const e of o.splice(0))e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t
-while(!a&&!n?.aborted){const r=e();if(r!==undefined||i()>=s)return r;if(o.length>=imitatedWaitsMax)throw notImitated(
-`more than ${imitatedWaitsMax} requests that wait`);n?.addEventListener("abort",wake);await new Promise(e=>o.push(e));
-n?.removeEventListener("abort",wake)}return undefined},advance(e){t+=e;wake()},end(){a=true;wake()}}}
+record(o,{channels:t,expiresAt:r});return answerWith(200,{grant:randomName(),expiresAt:r})}};return{events:c,grants:o,
+revocations:s,routes:e}}const imitatedWaitsMax=1e4;function testClock(){let t=0;let o=false;const a=[];const i=(
+)=>Date.now()+t;function wake(){for(const e of a.splice(0))e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t
+while(!o&&!n?.aborted){const r=e();if(r!==undefined||i()>=s)return r;if(a.length>=imitatedWaitsMax)throw notImitated(
+`more than ${imitatedWaitsMax} requests that wait`);n?.addEventListener("abort",wake);await new Promise(e=>a.push(e));
+n?.removeEventListener("abort",wake)}return undefined},advance(e){t+=e;wake()},end(){o=true;wake()}}}
 function imitatedBreakers({now:t}){const n=new Map;const r=new Set;function named(e){if(!n.has(e))n.set(e,ownBreaker(t))
 return n.get(e)}return{setBreaker(e,t){n.delete(e);if(t)r.add(e);else r.delete(e)},routes:{
 "POST /v1/breakers/*/acquire"(e,t){if(r.has(t))return answerWith(200,{allow:false,state:"forced_open"});const{allow:n,
@@ -1321,17 +1375,17 @@ isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,state:!n?"open":s?"
 const f=new Map;function checkIsNotDoubled(t,n){const e=[...f.values()].find(e=>e.id===t&&e.type===n);if(!e)return;
 const s=`The queue '${e.queue}' has a schedule with this id and job type. `+"Delete that one, or keep both with alsoInOtherQueues."
 throw new Refusal(409,"conflict",s,{queue:e.queue})}const e={"PUT /v1/queues/*/schedules/*"({body:e,query:t},n,s){const{
-cron:r,timeZone:a="UTC",job:o,...i}=JSON.parse(e);checkSchedule(o,i,d());if(!f.has(keyIn(n,s))&&!t.has(
-"alsoInOtherQueues"))checkIsNotDoubled(s,o.type);const{type:c,payload:u,options:l}=shownParts(o);f.set(keyIn(n,s),{id:s,
-cron:r,timeZone:a,type:c,payload:u,queue:n,options:{...l,...i}});return answerWith(200)},
+cron:r,timeZone:o="UTC",job:a,...i}=JSON.parse(e);checkSchedule(a,i,d());if(!f.has(keyIn(n,s))&&!t.has(
+"alsoInOtherQueues"))checkIsNotDoubled(s,a.type);const{type:c,payload:u,options:l}=shownParts(a);f.set(keyIn(n,s),{id:s,
+cron:r,timeZone:o,type:c,payload:u,queue:n,options:{...l,...i}});return answerWith(200)},
 "DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(f.delete(keyIn(t,n))?204:404)};return{routes:e,list:()=>[
 ...f.values()]}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedSchedules(d);
 const n=imitatedChannels(d);const s=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,
 ...t.routes,...n.routes,...s.routes,"POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(
 `^${e.replace(/\*/g,"([^/]*)")}$`),route:t}));return{jobs:e,schedules:t,channels:n,now:d.now,advance:d.advance,
-end:d.end,setBreaker:s.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[a,o=""]=t.split("?");
-const i=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(i));if(!c)throw notImitated(i);const u=new URLSearchParams(
-o.replace(/,/g,"&tags="));try{const l=c.pattern.exec(i).slice(1).map(decodeURIComponent);return await c.route({query:u,
+end:d.end,setBreaker:s.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[o,a=""]=t.split("?");
+const i=`${e} ${o}`;const c=f.find(({pattern:e})=>e.test(i));if(!c)throw notImitated(i);const u=new URLSearchParams(
+a.replace(/,/g,"&tags="));try{const l=c.pattern.exec(i).slice(1).map(decodeURIComponent);return await c.route({query:u,
 headers:s,body:n,signal:r},...l)}catch(e){if(e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}
 const pageRowsMax=100;const pageBytesMax=256<<10;const smallTableRows=16;const largeTableTime=1e4;
 const statementTime=1e4;const parkedErrorLengthMax=1e3;const sequenceMark="s";const callMark="t";
@@ -1387,21 +1441,21 @@ const inRangeSQL="seq BETWEEN (SELECT $2::text::bigint) AND (SELECT $3::text::bi
   FROM tribe_outbox`;async function runStatement(e,t,n){try{return await e(t,n)}catch(e){if(!hasCode(e,missingTableCodes
 ))throw e;const s="The table tribe_outbox is missing. Add it to your schema, and migrate the database";
 throw Object.assign(new TribeError(s,0,"no_outbox_table"),{cause:e})}}async function insertOutboxRow(e,{key:t,line:n,
-body:s,trace:r}){await runStatement(e,insertSQL,[t,n,s,r])}function drizzleQuery(a,o){return(e,t)=>{const n=e.split(
-/\$\d+/);const s=e.match(/\$\d+/g)??[];const r=Object.assign(n,{raw:n});return a.execute(o(r,...s.map(e=>t[Number(
+body:s,trace:r}){await runStatement(e,insertSQL,[t,n,s,r])}function drizzleQuery(o,a){return(e,t)=>{const n=e.split(
+/\$\d+/);const s=e.match(/\$\d+/g)??[];const r=Object.assign(n,{raw:n});return o.execute(a(r,...s.map(e=>t[Number(
 e.slice(1))-1])))}}const compareSeqs=(e,t)=>Number(BigInt(e)-BigInt(t));class OutboxTable{query;largeUntil=0;
 constructor(e){this.query=e}async readPage(e){const t=e==="0"&&clock()>=this.largeUntil&&await this.readSmallTable();if(
-t)return t;const n=await this.rowsOf(pageSQL,[e],"found");const s=n.map(({seq:e,key:t,line:n,body:s,trace:r,parked:a,
-sendable:o,parked_in_line:i})=>({seq:e,key:t,line:n,body:s,trace:r,isParked:a==="true",isSendable:o==="true",
-hasParkedInLine:i==="true"}));const{found:r=0,calls:a,tail:o=null}=n[0]??{};
-const i=s.length<pageRowsMax&&s.length===Number(r);return{isFirst:e==="0",rows:s,isLast:i,hasCalls:a==="true",tailSeq:o}
+t)return t;const n=await this.rowsOf(pageSQL,[e],"found");const s=n.map(({seq:e,key:t,line:n,body:s,trace:r,parked:o,
+sendable:a,parked_in_line:i})=>({seq:e,key:t,line:n,body:s,trace:r,isParked:o==="true",isSendable:a==="true",
+hasParkedInLine:i==="true"}));const{found:r=0,calls:o,tail:a=null}=n[0]??{};
+const i=s.length<pageRowsMax&&s.length===Number(r);return{isFirst:e==="0",rows:s,isLast:i,hasCalls:o==="true",tailSeq:a}
 }async readSmallTable(){const e=await this.rowsOf(smallTableSQL,[]);if(e.length>=smallTableRows||e.some(e=>e.body===null
 )){this.largeUntil=clock()+largeTableTime;return undefined}const n=new Set(e.filter(e=>e.parked==="true").map(e=>e.line)
 );const t=e.map(({parked:e,...t})=>({...t,isParked:e==="true",isSendable:e!=="true",hasParkedInLine:n.has(t.line)}));
 const s=t.some(e=>e.line?.startsWith(callMark));return{isFirst:true,rows:t,isLast:true,hasCalls:s,tailSeq:null}}
-async deleteRows(e,t){const n=[...e,...t].map(e=>e.seq);for(const{line:r,seq:a,hasParkedInLine:o}of new Map(e.map(e=>[
-e.line,e])).values()){if(!r||!o||r.startsWith(sequenceMark)||r.startsWith(callMark))continue;n.push(...(
-await this.rowsOf(listParkedSQL,[r,a])).map(e=>e.seq))}n.sort(compareSeqs);const s=await this.rowsOf(deleteSQL,[`{${n}}`
+async deleteRows(e,t){const n=[...e,...t].map(e=>e.seq);for(const{line:r,seq:o,hasParkedInLine:a}of new Map(e.map(e=>[
+e.line,e])).values()){if(!r||!a||r.startsWith(sequenceMark)||r.startsWith(callMark))continue;n.push(...(
+await this.rowsOf(listParkedSQL,[r,o])).map(e=>e.seq))}n.sort(compareSeqs);const s=await this.rowsOf(deleteSQL,[`{${n}}`
 ,n[0],n.at(-1)]);return new Set(s.map(e=>e.seq))}async parkRow({seq:e},t){const n=await this.rowsOf(parkSQL,[e,
 shortened(t,parkedErrorLengthMax).replace(/\0/g,"")]);return n.length>0}async countRows(){const[e]=await this.rowsOf(
 countSQL,[],"waiting");const{database:t,waiting:n,parked:s,oldest:r}=e;return{database:t,waiting:Number(n),
@@ -1411,9 +1465,9 @@ this.query,e,t),()=>{throw new Error(`The database gave no answer in ${statement
 "The query of createOutbox must give the rows as objects, or { rows }")}}const jobDepthMax=64;
 const ownTagPrefix="outbox:";const isDeeperThan=(t,e)=>typeof e==="object"&&e!==null&&(t===0||Object.values(e).some(
 e=>isDeeperThan(t-1,e)));const shortHashOf=e=>sha256Hex(e).slice(0,32);function outboxRowOf(e,t,{idempotencyKey:n,...s},
-r){const a=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)));checkOutboxJob(a,r);checkKeys(`the job '${e}'`,[n]);
-const o=sentKeyOf(n||newKey());if(!isJobName(o))throw optionError("An idempotencyKey has 1 to 512 bytes");const i=[
-...a.tags??[],ownTagPrefix+shortHashOf(o)];return{key:o,line:outboxLineOf(a),body:JSON.stringify({...withFixedTimes(a,
+r){const o=JSON.parse(JSON.stringify(jobOf(e,t,s,r.warn)));checkOutboxJob(o,r);checkKeys(`the job '${e}'`,[n]);
+const a=sentKeyOf(n||newKey());if(!isJobName(a))throw optionError("An idempotencyKey has 1 to 512 bytes");const i=[
+...o.tags??[],ownTagPrefix+shortHashOf(a)];return{key:a,line:outboxLineOf(o),body:JSON.stringify({...withFixedTimes(o,
 r.now),tags:i})}}function outboxLineOf(e){const t=e.queue??jobDefaults.queue;const n=sequenceKeyOf(e);if(n
 )return sequenceMark+shortHashOf([t,"",n].join("\n")).slice(0,-1);const s=e.debounce?.key??e.replace;
 return s?shortHashOf([t,e.type,s].join("\n")):null}function checkOutboxJob(e,{now:t,payloadMax:n}){if(Array.isArray(
@@ -1421,12 +1475,12 @@ e.tags)&&e.tags.length>=jobTagsMax){const s=e.tags.includes(typedTag)?`, and ${t
 throw optionError(`A job in an outbox has up to ${jobTagsMax-1} tags${s}`)}if(isDeeperThan(jobDepthMax,e)
 )throw optionError(`A payload has up to ${jobDepthMax-1} levels`);try{checkJob(e,t,"",n)}catch(e){
 throw e instanceof Refusal?problemOf(e.answer):e}}function withFixedTimes(e,t){if(e.debounce)return e;const{delay:n,
-expiresIn:s,...r}=e;const a=dueTimeOf(e,t);if(n&&a>t)r.runAt=new Date(a).toISOString();if(s)r.startBy=new Date(
-startByOf(e,a)).toISOString();return r}const cacheKeyBytesMax=512;const cacheTagBytesMax=256;
+expiresIn:s,...r}=e;const o=dueTimeOf(e,t);if(n&&o>t)r.runAt=new Date(o).toISOString();if(s)r.startBy=new Date(
+startByOf(e,o)).toISOString();return r}const cacheKeyBytesMax=512;const cacheTagBytesMax=256;
 const descendantsCancelTime=24e4;function taggedRowOf(e,t,n){if(!isJobName(t?.queue)||!isJobName(t.tag)){
 throw optionError(`outbox.${e} needs { queue, tag }, each of 1 to 512 bytes without control characters`)}checkOptions(
-`outbox.${e}`,t,"queue tag");const{queue:s,tag:r}=t;checkKeys(`outbox.${e}`,[r]);const a=callMark+shortHashOf([s,"",r
-].join("\n")).slice(0,-1);return{key:newKey(),line:a,body:JSON.stringify({call:e,queue:s,tag:r,content:n}),trace:null}}
+`outbox.${e}`,t,"queue tag");const{queue:s,tag:r}=t;checkKeys(`outbox.${e}`,[r]);const o=callMark+shortHashOf([s,"",r
+].join("\n")).slice(0,-1);return{key:newKey(),line:o,body:JSON.stringify({call:e,queue:s,tag:r,content:n}),trace:null}}
 function notificationRowOf(e,t,n,s){if(!isJobName(t))throw optionError(
 "outbox.notify needs a name of 1 to 512 bytes without control characters");const r={name:t,result:stepResultOf(n,s,
 refuse)};if(isDeeperThan(jobDepthMax,r)||utf8Of(JSON.stringify(r.result??null)).length>resultMax){throw optionError(
@@ -1436,21 +1490,21 @@ JSON.stringify(r))}const cancellationRowOf=e=>taggedRowOf("cancel",e);function i
 "outbox.invalidate needs { key } or { tag }");const[s,r]=t===undefined?[n,cacheTagBytesMax]:[t,cacheKeyBytesMax];if(
 typeof s!=="string"||!s||utf8Of(s).length>r){throw optionError(`outbox.invalidate needs a text of 1 to ${r} bytes`)}
 checkKeys("outbox.invalidate",[s]);return{key:newKey(),line:null,body:JSON.stringify({call:"invalidate",key:t,tag:n}),
-trace:null}}async function performCall(e,t,n){const[s,r,a]=[e.key,e.tag,e.queue].map(e=>typeof e==="string"?segment(e
-):"");const{call:o,content:i="{}"}=e;if(o==="invalidate"&&(s||r)){await n("DELETE",
-s?`/v1/cache/${s}`:`/v1/cache?tag=${r}`).catch(ignoreStatuses([404]));return true}if(o!=="notify"&&o!=="cancel"||!a||!r
+trace:null}}async function performCall(e,t,n){const[s,r,o]=[e.key,e.tag,e.queue].map(e=>typeof e==="string"?segment(e
+):"");const{call:a,content:i="{}"}=e;if(a==="invalidate"&&(s||r)){await n("DELETE",
+s?`/v1/cache/${s}`:`/v1/cache?tag=${r}`).catch(ignoreStatuses([404]));return true}if(a!=="notify"&&a!=="cancel"||!o||!r
 ){throw new TribeError(`422 Invalid call: ${JSON.stringify(e).slice(0,200)}`,422,"invalid_call")}return stepThroughJobs(
-`/v1/jobs/${o}?tag=${r}&queue=${a}&once=${segment(t)}`,String(i),n)}async function stepThroughJobs(t,n,s){let r=false;
-for(let e="";;){const a=await s("POST",t+e,n);if(a.missing?.length||a.next===undefined){throw new TribeError(
-"The queue could not be searched for the call's tag",503,"no_quorum")}r||=a.jobs>0||a.unfinished>0;for(
-const o of a.parents??[]){await s("POST",`/v1/jobs/${segment(o)}/cancel`,"{}",descendantsCancelTime).catch(
-ignoreStatuses([404,409]))}if(a.next===null)return r;e=`&cursor=${segment(a.next)}`}}const ignoreStatuses=t=>e=>{if(
+`/v1/jobs/${a}?tag=${r}&queue=${o}&once=${segment(t)}`,String(i),n)}async function stepThroughJobs(t,n,s){let r=false;
+for(let e="";;){const o=await s("POST",t+e,n);if(o.missing?.length||o.next===undefined){throw new TribeError(
+"The queue could not be searched for the call's tag",503,"no_quorum")}r||=o.jobs>0||o.unfinished>0;for(
+const a of o.parents??[]){await s("POST",`/v1/jobs/${segment(a)}/cancel`,"{}",descendantsCancelTime).catch(
+ignoreStatuses([404,409]))}if(o.next===null)return r;e=`&cursor=${segment(o.next)}`}}const ignoreStatuses=t=>e=>{if(
 !t.includes(e.status)||e.code==="unknown")throw e};const rememberedMax=2e5;function membersOf(e){try{return Object(
 JSON.parse(e))}catch{return{}}}function rowToSendOf(e){const t=e.body?membersOf(e.body):{};const{call:n="",type:s,
-queue:r=jobDefaults.queue,startBy:a,tag:o,key:i}=t;const c=[t.tags??[]].flat().map(String).filter(e=>e!==typedTag);if(
-c.at(-1)?.startsWith(ownTagPrefix))c.pop();const u=n==="invalidate"?[]:n?[o]:c;return{...e,members:t,call:n,queue:r,
-trace:e.trace&&fitsTraceHeader(e.trace)?e.trace:null,subject:n?`call '${n}' of '${o??i}'`:`job '${s}'`,tags:u.map(
-e=>`${r}\n${e}`),isExpired:timeOf(a)<=Date.now()}}class UnsentTags{ofJobs=new Set;ofCalls=new Set;get size(){
+queue:r=jobDefaults.queue,startBy:o,tag:a,key:i}=t;const c=[t.tags??[]].flat().map(String).filter(e=>e!==typedTag);if(
+c.at(-1)?.startsWith(ownTagPrefix))c.pop();const u=n==="invalidate"?[]:n?[a]:c;return{...e,members:t,call:n,queue:r,
+trace:e.trace&&fitsTraceHeader(e.trace)?e.trace:null,subject:n?`call '${n}' of '${a??i}'`:`job '${s}'`,tags:u.map(
+e=>`${r}\n${e}`),isExpired:timeOf(o)<=Date.now()}}class UnsentTags{ofJobs=new Set;ofCalls=new Set;get size(){
 return this.ofJobs.size+this.ofCalls.size}add({call:e,tags:t}){for(const n of t)(e?this.ofCalls:this.ofJobs).add(n)}
 holdUp({call:t,tags:e}){return e.some(e=>this.ofCalls.has(e)||t&&this.ofJobs.has(e))}}function chooseRound(t,e){
 const n=e.find(e=>e.call==="cancel"&&compareSeqs(e.seq,t[0].seq)>=0);const s=n?t.findIndex(
@@ -1463,7 +1517,7 @@ const s=e.isFirst||this.knowsAllLeft&&this.seen.has(t.seq);return!s||n.holdUp(t)
 !e.hasCalls){this.knowsAllLeft&&=!t.length;return undefined}const n=new Set(t.map(e=>e.seq));for(const{seq:r}of e.rows
 )if(!n.has(r))this.seen.delete(r);const s=t.filter(e=>e.tags.length&&!this.seen.has(e.seq)).slice(0,
 rememberedMax-this.seen.size);for(const{seq:r}of s)this.seen.add(r);this.knowsAllLeft&&=this.left.size<rememberedMax;if(
-this.knowsAllLeft)for(const a of t)this.left.add(a);return e.isFirst?undefined:s.find(e=>e.isSendable)?.seq}}
+this.knowsAllLeft)for(const o of t)this.left.add(o);return e.isFirst?undefined:s.find(e=>e.isSendable)?.seq}}
 const pagePatience=5e3;const uploadRateMin=50;const parkingStatuses=[400,413,422];const passedOverMax=300;
 function batchBodyOf(e){const t=e.some(e=>e.trace)?`,"traces":${JSON.stringify(e.map(e=>e.trace??""))}`:"";
 return`{"jobs":[${e.map(e=>e.body)}],"keys":${JSON.stringify(e.map(e=>e.key))}${t}}`}class OutboxSweep{callers=new Set;
@@ -1475,34 +1529,34 @@ const e of this.callers)if(e.wantsMore())return true;return false}maybeAbort(){i
 e=await this.handlePage(e)}}while(this.needsPass&&!this.hasSeenEnough())}hasSeenEnough(){
 return this.passedOver>=passedOverMax&&[...this.callers].every(e=>e.followsCommit)}async handlePage(e){
 const t=await this.table.readPage(e);const n={stored:[],dropped:[],refused:[]};const s=await this.sendPage(t,n);
-const r=await this.recordOutcome(n);this.passedOver+=s.length;const a=this.order.endPage(t,s);if(a&&(
-!this.lastSeq||compareSeqs(a,this.lastSeq)<=0))this.needsPass=true;return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)
+const r=await this.recordOutcome(n);this.passedOver+=s.length;const o=this.order.endPage(t,s);if(o&&(
+!this.lastSeq||compareSeqs(o,this.lastSeq)<=0))this.needsPass=true;return this.chooseNextPage(t,t.rows.at(-1)?.seq??e,r)
 }chooseNextPage(e,t,n){if(e.isLast){this.lastSeq??=t;return undefined}if(!this.hasSeenEnough()){
 const s=e.hasCalls&&e.isFirst&&2*n>e.rows.length;this.needsPass||=s;return s?undefined:t}if(!e.tailSeq||compareSeqs(
 e.tailSeq,t)<=0||n)return t;this.order.noteSkippedRows();return e.tailSeq}async sendPage(e,t){let n=e.rows.map(
 rowToSendOf);const s=new Set;do{const r=this.order.pickRows(e,n).filter(e=>!s.has(e)&&!this.isHeld(e));if(!r.length
-)break;const a=chooseRound(r,n);for(const i of a)s.add(i);await this.sendRound(a,t);const o=new Set([...t.stored,
-...t.dropped]);n=n.filter(e=>!o.has(e))}while(this.isWanted());return n}isHeld({seq:e,call:t,queue:n}){
+)break;const o=chooseRound(r,n);for(const i of o)s.add(i);await this.sendRound(o,t);const a=new Set([...t.stored,
+...t.dropped]);n=n.filter(e=>!a.has(e))}while(this.isWanted());return n}isHeld({seq:e,call:t,queue:n}){
 return this.leftToOthers.has(e)||this.heldCalls.has(t)||t!=="invalidate"&&this.heldQueues.has(n)}async sendRound(e,t){
 const n=e.filter(e=>!e.call);const s=e.filter(e=>e.call).sort((e,t)=>Number(e.call==="invalidate")-Number(
-t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t)?s:[...n,...s];for(const a of r){if(a!==(n[0]??s[0]
-)&&!this.isWanted())break;if(this.isHeld(a))continue;if(a.call)await this.sendCall(a,t);else this.judgeRow(a,
-await this.sendRow(a),t)}}async sendCall(t,n){try{if(!await performCall(t.members,t.key,this.askForCall)){
+t.call==="invalidate"));const r=n.length>1&&await this.sendBatch(n,t)?s:[...n,...s];for(const o of r){if(o!==(n[0]??s[0]
+)&&!this.isWanted())break;if(this.isHeld(o))continue;if(o.call)await this.sendCall(o,t);else this.judgeRow(o,
+await this.sendRow(o),t)}}async sendCall(t,n){try{if(!await performCall(t.members,t.key,this.askForCall)){
 this.connection.warn(`a ${t.subject} has found no unfinished job with that tag`,`outbox ${t.call}`)}if(
 t.call==="invalidate"){const e=typeof t.members.key==="string"?t.members.key:undefined;for(
 const s of this.connection.invalidationListeners)s(e)}n.stored.push(t)}catch(e){if(!(e instanceof TribeError))throw e;
 this.judgeFailedCall(t,e,n)}}askForCall=async(e,t,n,s=0)=>{const r={...n&&{body:n},patience:pagePatience,wait:s,
-insist:true,signal:this.controller.signal};const a=await this.connection.ask(e,t,r);const o=membersOf(a.text);if(
-a.status>=300||a.status!==204&&!Object.keys(o).length)throw problemOf(a);return o};judgeFailedCall(e,t,n){
+insist:true,signal:this.controller.signal};const o=await this.connection.ask(e,t,r);const a=membersOf(o.text);if(
+o.status>=300||o.status!==204&&!Object.keys(a).length)throw problemOf(o);return a};judgeFailedCall(e,t,n){
 const s=e.call==="invalidate";if(s&&t.status===403){
 const r="an invalidation needs a token with the role 'write' for its key";n.refused.push({row:e,
 reason:`${t.message} (${r})`})}else if(awaitsUpgrade(t)||s&&!parkingStatuses.includes(t.status)){this.heldCalls.add(
 e.call);this.noteWaiting(t)}else{this.judgeRow(e,t,n)}}async sendBatch(e,n){const t=await this.post("/v1/jobs/batch",
 batchBodyOf(e),{});const{results:s}=t instanceof TribeError?{results:undefined}:membersOf(t.text);if(Array.isArray(s
-)&&s.length===e.length){const a=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({status:t,
-text:JSON.stringify(n)}));if(a.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,a[t],n));return true}
+)&&s.length===e.length){const o=s.map(Object).map(({id:e,status:t,problem:n})=>e?undefined:problemOf({status:t,
+text:JSON.stringify(n)}));if(o.some(awaitsUpgrade))return false;e.forEach((e,t)=>this.judgeRow(e,o[t],n));return true}
 const r=t instanceof TribeError?t:problemOf(t);if(r.status>=400&&r.status<500&&![401,429].includes(r.status)
-)return false;if(awaitsUpgrade(r))return false;for(const o of e)this.holdQueue(o.queue,r);return true}async sendRow({
+)return false;if(awaitsUpgrade(r))return false;for(const a of e)this.holdQueue(a.queue,r);return true}async sendRow({
 key:e,body:t,trace:n}){if(/[^ -~]/.test(e))return new TribeError("The key has a character that no header can hold",422,
 "invalid_key");const s={"Idempotency-Key":e,...n&&{[traceHeaderName]:n}};const r=await this.post("/v1/jobs",t,s);if(
 r instanceof TribeError)return r;return r.status<300&&membersOf(r.text).id?undefined:problemOf(r)}async post(e,t,n){
@@ -1513,13 +1567,13 @@ parkingStatuses.includes(t.status))n.refused.push({row:e,reason:t.message});else
 ){if(!awaitsUpgrade(t))this.heldQueues.add(e);this.noteWaiting(t)}noteWaiting({status:e,code:t,message:n}){if(
 e===0||e===401)this.isCutOff=true;if(!this.controller.signal.aborted)this.connection.warn(
 `jobs wait in the outbox: ${n}`,`outbox ${t}`)}async recordOutcome({stored:e,dropped:t,refused:n}){const{warn:s
-}=this.connection;for(const{subject:a}of e.filter(e=>e.isExpired)){s(
-`a ${a} has waited in the outbox beyond its expiresIn, and will not run`)}for(const{subject:a}of t){s(
-`the outbox drops a ${a}, because its idempotencyKey already belongs to a job that differs`)}
+}=this.connection;for(const{subject:o}of e.filter(e=>e.isExpired)){s(
+`a ${o} has waited in the outbox beyond its expiresIn, and will not run`)}for(const{subject:o}of t){s(
+`the outbox drops a ${o}, because its idempotencyKey already belongs to a job that differs`)}
 const r=e.length||t.length?await this.table.deleteRows(e,t):new Set;this.onSent(e.filter(e=>r.has(e.seq)).length);for(
-const{row:o,reason:i}of n){if(!await this.table.parkRow(o,i))continue;r.add(o.seq);console.warn(
-`Tribe: the outbox has parked row ${o.seq}, a ${o.subject}: ${i}`)}for(const o of[...e,...t,...n.map(e=>e.row)]){if(
-!r.has(o.seq))this.leftToOthers.add(o.seq);else if(o.line)this.needsPass=true}return r.size}}const commitFlushWait=250;
+const{row:a,reason:i}of n){if(!await this.table.parkRow(a,i))continue;r.add(a.seq);console.warn(
+`Tribe: the outbox has parked row ${a.seq}, a ${a.subject}: ${i}`)}for(const a of[...e,...t,...n.map(e=>e.row)]){if(
+!r.has(a.seq))this.leftToOthers.add(a.seq);else if(a.line)this.needsPass=true}return r.size}}const commitFlushWait=250;
 const commitFlushTime=5e3;const relayPause=1e3;const relayPausesMax=10;const relayGraceSeconds=1;const relayStopWait=1e3
 const gaugeInterval=1e4;const sweepCheckInterval=500;class SharedSweeps{sent=0;connection;table;running;constructor(e,t
 ){this.connection=e;this.table=t}async sweepFor(e){const t=this.running;while(t&&this.running===t&&t.sweep.isWanted()){
@@ -1529,8 +1583,8 @@ this.running?.sweep.maybeAbort()}startSweep(e){const t=new OutboxSweep(this.conn
 t.callers.add(e);const n=t.run().catch(e=>this.connection.warnOfError("the outbox failed",e)).finally(()=>{if(
 this.running?.sweep===t)this.running=undefined});this.running={sweep:t,ended:n};return n}}function gaugeReporterOver({
 askForVerdict:u,warnOfError:l}){let d={body:"",at:0};return async({database:n,waiting:e,oldestSeconds:t,parked:s},r)=>{
-const a={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};const o=Object.entries(a).map(([e,t])=>({
-kind:"gauge",name:e,value:t,labels:{database:n}}));const i=JSON.stringify({events:o});if(i===d.body&&clock(
+const o={outbox_waiting:e,outbox_oldest_seconds:t,outbox_parked:s};const a=Object.entries(o).map(([e,t])=>({
+kind:"gauge",name:e,value:t,labels:{database:n}}));const i=JSON.stringify({events:a});if(i===d.body&&clock(
 )<d.at+gaugeInterval)return;const c=await u("POST","/v1/metrics/events",{body:i,patience:5e3,insist:true,signal:r}
 ).catch(e=>l("the outbox failed",e));if(c)d={body:i,at:clock()}}}function pauseUnlessAborted(n,s){return new Promise(
 e=>{const t=after(s.aborted?0:n,end);s.addEventListener("abort",end);function end(){stopTimer(t);s.removeEventListener(
@@ -1542,22 +1596,22 @@ e){if(typeof e?.query!=="function"){throw optionError(
 "createOutbox needs { query: (sql, values) => pool.query(sql, values) }")}checkOptions("createOutbox",e,
 "query payloadMax");const{payloadMax:t=1}=e;if(!Number.isInteger(t)||t<1)throw optionError(
 "payloadMax is a number of bytes")}function outboxOver(s,i){checkOutboxSettings(i);const{warn:c,warnOfError:t,
-inBackground:o,standIn:u}=s;const e=new OutboxTable(i.query);const l=new SharedSweeps(s,e);const r=gaugeReporterOver(s);
-const a=()=>e.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(e){
-const t=e?.aborted?undefined:await a();if(t)await r(t,e);return t}async function sweepWithin(e,t,n){const s=l.sent;
-const r=clock()+t;const a=l.sweepFor({wantsMore:()=>clock()<r,followsCommit:n});o(a);await within(e,a,()=>undefined);
+inBackground:a,standIn:u}=s;const e=new OutboxTable(i.query);const l=new SharedSweeps(s,e);const r=gaugeReporterOver(s);
+const o=()=>e.countRows().catch(e=>t("the outbox failed",e));async function countAndReport(e){
+const t=e?.aborted?undefined:await o();if(t)await r(t,e);return t}async function sweepWithin(e,t,n){const s=l.sent;
+const r=clock()+t;const o=l.sweepFor({wantsMore:()=>clock()<r,followsCommit:n});a(o);await within(e,o,()=>undefined);
 return l.sent-s}async function flushAfterCommit(){const[e,t]=u()?[Infinity,Infinity]:[commitFlushWait,commitFlushTime];
 return{sent:await sweepWithin(e,t,true)}}async function flushOnSchedule(e){const t=await sweepWithin(e,e,false);
 const n=await countAndReport();return n?{sent:t,waiting:n.waiting,parked:n.parked}:{sent:t}}async function relayOnce(t){
-const e=await a();if(!e||t.aborted)return false;if(!e.waiting||e.oldestSeconds<relayGraceSeconds&&!u()){await r(e,t);
+const e=await o();if(!e||t.aborted)return false;if(!e.waiting||e.oldestSeconds<relayGraceSeconds&&!u()){await r(e,t);
 return!e.waiting&&!e.parked}const n=l.sweepFor({wantsMore:()=>!t.aborted}).then(()=>true);for(let e=false;!e;){
 e=await within(gaugeInterval,n,()=>false);await countAndReport(t)}return false}async function rest(t,n){
 await pauseUnlessAborted(relayPause,n);for(let e=1;e<t&&!n.aborted;e++){if(!await s.askForVerdict("GET","/readyz",{
 signal:n}))return false;await pauseUnlessAborted(relayPause,n)}return true}async function relayUntilAborted(t){
 t.addEventListener("abort",()=>l.maybeAbort());for(let e=1;!t.aborted;){e=await relayOnce(t)&&!u()?Math.min(2*e,
-relayPausesMax):1;if(!await rest(e,t))e=1}}async function addJob(e,{type:t,payload:n,trace:s,...r}){const a=u()?.now(
-)??Date.now();const o=outboxRowOf(t,n,r,{now:a,payloadMax:i.payloadMax,warn:c});await runInSpan(sendSpanOf(t,
-r.queue??jobDefaults.queue),()=>insertOutboxRow(e,{...o,trace:s===false?null:traceHeader()[traceHeaderName]??null}))}
+relayPausesMax):1;if(!await rest(e,t))e=1}}async function addJob(e,{type:t,payload:n,trace:s,...r}){const o=u()?.now(
+)??Date.now();const a=outboxRowOf(t,n,r,{now:o,payloadMax:i.payloadMax,warn:c});await runInSpan(sendSpanOf(t,
+r.queue??jobDefaults.queue),()=>insertOutboxRow(e,{...a,trace:s===false?null:traceHeader()[traceHeaderName]??null}))}
 return{async enqueue(e,t,n,s){checkQuery("enqueue",e);if(typeof t!=="object"||!t)return addJob(e,{...s,type:t,payload:n}
 );if(n===undefined&&s===undefined)return addJob(e,t);throw optionError(
 "outbox.enqueue takes nothing after a prepared job, which has its own payload and options")},notify:async(e,t,n,s
@@ -1567,22 +1621,22 @@ return{async enqueue(e,t,n,s){checkQuery("enqueue",e);if(typeof t!=="object"||!t
 ):flushOnSchedule(inMilliseconds(t,"time"))},relay(){const e=new AbortController;u()?.workers.push(e);
 const t=withoutTraces(()=>relayUntilAborted(e.signal));return{async stop(){e.abort();await within(relayStopWait,t,(
 )=>undefined)}}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){const{queue:n,priority:s,
-maxAttempts:r}=jobDefaults;const[a,o]=[nextSerial(),Math.floor(Date.now()/1e3)];const i=parseTrace(traceHeader()[
-traceHeaderName]);const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,token:"",enqueuedAt:new Date,
-tags:[],trace:i,...e});const u=base64Of(hmacOf(t,utf8Of(`${a}.${o}.${c}`)));return new Request("http://localhost/",{
-method:"POST",body:c,headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${o}`,
+maxAttempts:r}=jobDefaults;const[o,a]=[nextSerial(),Math.floor(Date.now()/1e3)];const i=parseTrace(traceHeader()[
+traceHeaderName]);const c=JSON.stringify({id:o,queue:n,priority:s,maxAttempts:r,attempt:1,token:"",enqueuedAt:new Date,
+tags:[],trace:i,...e});const u=base64Of(hmacOf(t,utf8Of(`${o}.${a}.${c}`)));return new Request("http://localhost/",{
+method:"POST",body:c,headers:{"Content-Type":"application/json","webhook-id":o,"webhook-timestamp":`${a}`,
 "webhook-signature":`v1,${u}`}})}function testTribeOver(u,l,e){if(
 typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
 const s="In Jest, begin this file with /** @jest-environment node */";throw new TribeError(
-`The client is server code. ${s}`,0,"not_imitated")}const o=utf8Of(randomName());let t=imitatedNode();const n={answer:(
-...e)=>t.answer(...e),signingKey:`whsec_${base64Of(o)}`,workers:[],replay:e?.replay===true,now:()=>t.now()};
+`The client is server code. ${s}`,0,"not_imitated")}const a=utf8Of(randomName());let t=imitatedNode();const n={answer:(
+...e)=>t.answer(...e),signingKey:`whsec_${base64Of(a)}`,workers:[],replay:e?.replay===true,now:()=>t.now()};
 function inUse(){if(u.standIn()===n)return t;throw new TribeError(
 "This test has restored the client. Call useTestTribe() again.",0,"restored")}function leaseNext(e){const{jobs:t}=inUse(
 );for(const n of new Set(e.map(e=>e.queue))){const s=t.leaseNext(e.filter(e=>e.queue===n).map(({type:e})=>e),n);if(s
 )return s}return undefined}async function drain(e,t={}){u.checkOptions("drain",t,
 "timeout isFailure keepResult waitsForBreakers onError");const n=listHandlers("drain",e);const s={completed:[],failed:[]
-};for(let e=0;e<drainAttemptsMax;e++){const r=leaseNext(n);if(!r)return s;const a=findHandler(n,r.leased);const o={
-onError:()=>undefined,...t,...a.options};const{word:i,error:c}=await l(r.leased,a.run,o);if(isSignal(c))throw c;if(
+};for(let e=0;e<drainAttemptsMax;e++){const r=leaseNext(n);if(!r)return s;const o=findHandler(n,r.leased);const a={
+onError:()=>undefined,...t,...o.options};const{word:i,error:c}=await l(r.leased,o.run,a);if(isSignal(c))throw c;if(
 i==="complete")s.completed.push(r.shown);if(i==="fail")s.failed.push({...r.shown,error:c,isDead:r.isDead()})}
 throw new TribeError(`drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")
 }function restore(){if(u.standIn()!==n)return;for(const e of n.workers)e.abort();t.end();u.reset(undefined)}
@@ -1591,13 +1645,13 @@ return inUse().schedules.list()},get events(){return[...inUse().channels.events]
 ).channels.grants]},get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:restore,advance(e){
 const t=inMilliseconds(e,"advance");if(t<0||t===Infinity)throw optionError(`advance: the clock cannot move by ${e}`);
 inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request(e,t
-){const{type:n,payload:s,queue:r=jobDefaults.queue,tags:a=[]}=typeof e==="string"?{type:e,payload:t}:e;
-return pushedRequest(jobOf(n,s??null,{queue:r,tags:a},u.warn),o)},reset(){inUse().end();t=imitatedNode();u.reset(n)}}}
+){const{type:n,payload:s,queue:r=jobDefaults.queue,tags:o=[]}=typeof e==="string"?{type:e,payload:t}:e;
+return pushedRequest(jobOf(n,s??null,{queue:r,tags:o},u.warn),a)},reset(){inUse().end();t=imitatedNode();u.reset(n)}}}
 function assemble(e){const t=connect(e);const n=metricsOver(t);const s=hiddenWorkOver(t,n.track);
-const r=jobRequestsOver(t);const{runLeased:a,...o}=workersOver(t,r,s);const i=jobsOver(t,r);const c={...cacheOver(t,s),
-...i,...o,...channelsOver(t),defineJob:definitionsOver(i.enqueue),editJob:editsOver(t,r),...breakersOver(t,n.track,s),
-...n,adminHandler:adminOver(t),createOutbox:e=>outboxOver(t,e)};return{tribe:c,connection:t,runLeased:a}}
-export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
+const r=jobRequestsOver(t);const{runLeased:o,...a}=workersOver(t,r,s);const i=jobsOver(t,r);const c={...cacheOver(t,s),
+...i,...a,...channelsOver(t),defineJob:definitionsOver(i.enqueue),editJob:editsOver(t,r),...limitsOver(r),
+...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t),createOutbox:e=>outboxOver(t,e)};return{tribe:c,
+connection:t,runLeased:o}}export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
 const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
 standardParts.runLeased,e)}export{currentJob,openTelemetryTracer,sentryTracer,traceJobs};
 export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
@@ -1608,8 +1662,8 @@ export const worker=standard.worker;export const receive=standard.receive;export
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;export const listJobs=standard.listJobs;
 export const cancelJob=standard.cancelJob;export const cancelJobs=standard.cancelJobs;
 export const retryJob=standard.retryJob;export const editJob=standard.editJob;export const notifyJob=standard.notifyJob;
-export const publish=standard.publish;export const grant=standard.grant;export const revokeGrants=standard.revokeGrants;
-export const breaker=standard.breaker;export const safeStripeCall=standard.safeStripeCall;
-export const safeEmailCall=standard.safeEmailCall;export const safeDatabaseCall=standard.safeDatabaseCall;
-export const track=standard.track;export const withMetrics=standard.withMetrics;
-export const adminHandler=standard.adminHandler;
+export const setLimit=standard.setLimit;export const getLimit=standard.getLimit;export const publish=standard.publish;
+export const grant=standard.grant;export const revokeGrants=standard.revokeGrants;export const breaker=standard.breaker;
+export const safeStripeCall=standard.safeStripeCall;export const safeEmailCall=standard.safeEmailCall;
+export const safeDatabaseCall=standard.safeDatabaseCall;export const track=standard.track;
+export const withMetrics=standard.withMetrics;export const adminHandler=standard.adminHandler;

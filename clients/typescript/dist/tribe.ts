@@ -250,8 +250,8 @@ export interface Tribe {
   createOutbox(settings: OutboxSettings): Outbox
   /**
    * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
-   * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
-   * It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
+   * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`, but
+   * not for a pause. It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
    *
    * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
    */
@@ -355,6 +355,15 @@ export interface Tribe {
    * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
    */
   notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown): Promise<boolean>
+  /**
+   * Overrides the numbers of a limit key, or pauses it, also before it has a job. Running jobs go on. `null` removes
+   * the whole override, with any pause. It needs the role admin.
+   *
+   * @example await setLimit('docs', `llm:${customer}`, { concurrency: 10 })
+   */
+  setLimit(queue: string, key: string, change: LimitChange | null): Promise<void>
+  /** A limit key's numbers, its jobs, and what holds them. Null: it has no override, and is not in use. */
+  getLimit(queue: string, key: string): Promise<LimitDetails | null>
 
   /**
    * Sends up to 16 KiB of plain JSON to the pages that listen to a channel, and resolves once it is on disk. Rejects
@@ -459,6 +468,50 @@ export class Retry extends Error {
 /** A time span: seconds, or text with a unit. `300`, `'5m'` and `'250ms'` are time spans. */
 export type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
+/** The numbers of a limit key. */
+export interface LimitNumbers {
+  /** Jobs that run at the same time. */
+  concurrency?: number
+  /** What the jobs that start within any period of this length may cost together. */
+  rate?: { count: number; per: TimeSpan }
+}
+
+export interface JobLimit extends LimitNumbers {
+  key: string
+  /** How much of the key's rate each start spends, such as an estimate of tokens. It is rounded up. Default: 1. */
+  cost?: number
+}
+
+/** A member that is left out stays as it is. `null` lets the jobs' own number apply again. */
+export interface LimitChange {
+  concurrency?: number | null | undefined
+  rate?: { count: number; per: TimeSpan } | null | undefined
+  paused?: boolean | undefined
+}
+
+/** A limit key as `getLimit` finds it, with the numbers in force. Times are text. */
+export interface LimitDetails extends LimitNumbers {
+  key: string
+  paused: boolean
+  /** The numbers of its newest job. */
+  fromJobs: LimitNumbers
+  /** What `setLimit` or an operator has set, with the author and the time of the last change. */
+  override?: LimitNumbers & { paused: boolean; by: string; at: string }
+  running: number
+  ready: number
+  held: number
+  /** The count of held jobs has stopped early. */
+  moreHeld?: boolean
+  /** With a rate: how much of it is used. */
+  spent?: number
+  /** That of its oldest held job. */
+  longestWait: string | null
+  lastStartAt?: string
+  heldBy: 'pause' | 'concurrency' | 'rate' | null
+  /** When the rate has room for the next job. */
+  heldUntil?: string
+}
+
 export interface EnqueueOptions {
   /** Default: `'default'`. */
   queue?: string
@@ -502,7 +555,7 @@ export interface EnqueueOptions {
   /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
-  limit?: { key: string; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  limit?: JobLimit
   /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
   onComplete?: FollowUp
   /** The same, when this one has failed for good. */
@@ -634,7 +687,7 @@ export interface PayloadSchema<Input = unknown, Output = Input> {
 /** The same text for every job, or a function that makes it from the payload. */
 export type KeyOf<Payload> = string | ((payload: Payload) => string)
 
-/** The options of `enqueue`, with keys and tags that may depend on the payload. */
+/** The options of `enqueue`, with keys, tags and a cost that may depend on the payload. */
 export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions,
   'runAt' | 'tags' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'limit' | 'idempotencyKey'> {
   tags?: KeyOf<Payload>[] | ((payload: Payload) => string[])
@@ -642,7 +695,7 @@ export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions,
   debounce?: { key: KeyOf<Payload>; for: TimeSpan; max?: TimeSpan }
   replace?: KeyOf<Payload>
   sequence?: KeyOf<Payload> | { key: KeyOf<Payload>; onDead?: 'continue' | 'block' }
-  limit?: { key: KeyOf<Payload>; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  limit?: LimitNumbers & { key: KeyOf<Payload>; cost?: number | ((payload: Payload) => number) }
   /** Only a function, since one fixed key would allow one job a day. */
   idempotencyKey?: (payload: Payload) => string
 }
@@ -685,6 +738,8 @@ export interface JobFilter {
   parent?: string | undefined
   /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
   sequence?: string | undefined
+  /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
+  key?: string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
@@ -3574,6 +3629,25 @@ function guardResult<Holder>(holder: Holder): Holder {
   })
 }
 
+// ---- What a job spends of its key's rate ----
+
+/** Rounds an estimate up, as a node takes whole numbers. JSON would turn NaN into null, which costs 1. */
+function wholeCostOf(cost: unknown, subject = 'limit.cost'): number {
+  if (typeof cost === 'number' && cost >= 0 && cost < Infinity) return Math.ceil(cost)
+  throw optionError(`${subject} must be a number from 0, and not ${typeof cost === 'number' ? cost : typeof cost}`)
+}
+
+/** The options with whole costs, also in their follow-ups. Members keep their order, for idempotency keys. */
+function withWholeCosts<Options extends EnqueueOptions>(options: Options): Options {
+  const { limit, onComplete, onDead } = options
+  return {
+    ...options,
+    ...limit?.cost != null && { limit: { ...limit, cost: wholeCostOf(limit.cost) } },
+    ...onComplete && { onComplete: withWholeCosts(onComplete) },
+    ...onDead && { onDead: withWholeCosts(onDead) },
+  }
+}
+
 // ---- Jobs ----
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
@@ -3599,7 +3673,7 @@ const waitEventsMax = 16
 /** Children that one step can spawn. */
 const spawnJobsMax = 1000
 
-const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence']
+const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -3677,7 +3751,7 @@ function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (t
   const ownKeys = [Object(unique).key ?? unique, debounce?.key, rest.replace, sequenceKeyOf(rest)]
   checkKeys(`the job '${type}'`, [...ownKeys, limitKeys, rest.tags])
   return {
-    type, payload, ...rest,
+    type, payload, ...withWholeCosts(rest),
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },
@@ -4128,6 +4202,40 @@ function editsOver({ warn, standIn }: Connection, { insist }: JobRequests) {
   }
 }
 
+// ---- Reading and overriding the limit of one key ----
+
+/** In a URL, an empty name or one of dots would lead to another route, such as the queue's own. */
+function limitPathOf(call: string, queue: string, key: string): string {
+  if (![queue, key].every(name => isJobName(name) && name !== '.' && name !== '..')) {
+    throw optionError(`${call} needs a queue and a key of 1 to 512 bytes without control characters, and not . or ..`)
+  }
+  return `/v1/queues/${segment(queue)}/limits/${segment(key)}`
+}
+
+function limitsOver({ insist }: JobRequests) {
+  return {
+    async getLimit(queue: string, key: string): Promise<LimitDetails | null> {
+      return insist(limitPathOf('getLimit', queue, key), undefined, clock() + restartTime).catch(error => {
+        if (error?.status === 404) return null
+        throw error
+      })
+    },
+
+    async setLimit(queue: string, key: string, change: LimitChange | null): Promise<void> {
+      const path = limitPathOf('setLimit', queue, key)
+      // A variable that happens to be undefined must not end a pause.
+      if (typeof change !== 'object') throw optionError('setLimit takes { concurrency, rate, paused }, or null')
+      checkOptions('setLimit', change, 'concurrency rate paused')
+      const setsAnything = Object.values(change ?? {}).some(Boolean)
+      if (setsAnything) checkKeys('setLimit', [key])
+
+      await insist(path, change ?? undefined, clock() + restartTime, { method: change ? 'PUT' : 'DELETE' })
+        // A queue that does not exist has nothing to remove.
+        .catch(error => { if (error?.status !== 404 || setsAnything) throw error })
+    },
+  }
+}
+
 // ---- Declared jobs ----
 //
 // A definition only fills in the arguments of the calls that take strings, so nodes know nothing of it. It holds no
@@ -4194,6 +4302,9 @@ function optionsFor(type: string, payload: unknown, declared: Declared, given: E
     checkedKey(key, payload, `The function for ${option} of the job '${type}'`)
   const options = mapKeys({ ...declared, ...replacements },
     (key, option) => typeof key === 'function' ? checked(key(payload), option) : key)
+  if (typeof options.limit?.cost === 'function') {
+    options.limit.cost = wholeCostOf(options.limit.cost(payload), `The cost of the job '${type}'`)
+  }
 
   const declaredTags = typeof options.tags === 'function'
     ? [options.tags(payload)].flat().map(tag => checked(tag, 'tags')) : options.tags ?? []
@@ -4281,22 +4392,24 @@ const findHandler = (
 /** It is emptied when the run ends, since a connection that a handler has opened keeps the context for good. */
 interface JobSlot {
   job: Job | undefined
+  /** The run's calls through breakers, apart from the refused ones. */
+  guardedCalls: number
 }
 
 interface JobContext {
   /** Undefined: the runtime has no `AsyncLocalStorage`. */
   storage: { getStore(): JobSlot | undefined; run<Result>(slot: JobSlot, work: () => Result): Result } | undefined
   /** The runs that are under way in this process. */
-  runCount: number
+  running: Set<JobSlot>
 }
 
 /** The context is global, because a bundle may load this file twice. */
-const jobContextKey = Symbol.for('tribe.jobContext')
+const jobContextKey = Symbol.for('tribe.runningJobs')
 const jobContextHome = globalThis as unknown as Record<symbol, JobContext | undefined>
 
 function newJobContext(): JobContext {
   const Storage = Object(globalThis).AsyncLocalStorage ?? builtinModule('async_hooks')?.AsyncLocalStorage
-  return { storage: Storage && new Storage(), runCount: 0 }
+  return { storage: Storage && new Storage(), running: new Set() }
 }
 
 /**
@@ -4314,19 +4427,27 @@ function currentJob(): Job | undefined {
  * that has ended: a rate limiter starts each call from the end of the one before.
  */
 function mayBeInJob(): boolean {
-  const { storage, runCount = 0 } = jobContextHome[jobContextKey] ?? {}
-  return runCount > 0 && (!storage || storage.getStore() !== undefined)
+  const { storage, running } = jobContextHome[jobContextKey] ?? {}
+  return Boolean(running?.size) && (!storage || storage.getStore() !== undefined)
 }
 
-/** Makes `job` the current one for all that `run` starts, until it ends. */
-async function runAsJob<Result>(job: Job, run: () => Promise<Result>): Promise<Result> {
+/** Counts a call through a breaker for each run that may be making it. The returned function takes that back. */
+function countGuardedCall(): () => void {
+  const context = jobContextHome[jobContextKey]
+  const own = context?.storage?.getStore()
+  const slots = own?.job ? [own] : mayBeInJob() ? [...context!.running] : []
+  for (const slot of slots) slot.guardedCalls++
+  return () => { for (const slot of slots) slot.guardedCalls-- }
+}
+
+/** Makes the slot's job the current one for all that `run` starts, until it ends. */
+async function runAsJob<Result>(slot: JobSlot, run: () => Promise<Result>): Promise<Result> {
   const context = jobContextHome[jobContextKey] ??= newJobContext()
-  const slot: JobSlot = { job }
-  context.runCount++
+  context.running.add(slot)
   try {
     return await (context.storage ? context.storage.run(slot, run) : run())
   } finally {
-    context.runCount--
+    context.running.delete(slot)
     slot.job = undefined
   }
 }
@@ -4639,6 +4760,10 @@ class Run {
   constructor(settings: RunSettings) {
     this.settings = settings
     this.end = new RunEnd(settings)
+  }
+
+  get hasSaved(): boolean {
+    return this.end.hasSaved
   }
 
   /** A node counts attempts from the last new result. */
@@ -5075,8 +5200,8 @@ type WaitingFor = 'limit' | 'sequence'
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
- * for. Those behind a limit are; a pause or an open breaker may last for hours. So may a sequence, unless some job of
- * the queue is running or ready.
+ * for. Those behind a limit are; an open breaker, or a pause of the queue or a key, may last for hours. So may a
+ * sequence, unless some job of the queue is running or ready.
  */
 function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
   let blocked: { id: string; since: number } | undefined
@@ -5093,17 +5218,19 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
   }
 
   /** What jobs of this type are waiting for. */
-  async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
+  async function causeOfWait(rules: any): Promise<WaitingFor | undefined> {
+    const { rate, concurrency, breakerState, counts } = rules
+    const mayLimitHold = rules.unpausedHeld !== false
     const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
-    if (held && !held.behind) return 'limit'
+    if (mayLimitHold && held && !held.behind) return 'limit'
     const isLimited = rate || concurrency || breakerState === 'half_open'
     if (isLimited && counts?.ready && await firstJob({ type, state: 'ready' })) return 'limit'
     if (!held) return undefined
 
     // Any number of parked jobs may be listed before one that a limit holds.
     const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
-    if (counts.held > waiting) return 'limit'
-    return counts.leased || counts.ready ? 'sequence' : undefined
+    if (mayLimitHold && counts.held > waiting) return 'limit'
+    return waiting && (counts.leased || counts.ready) ? 'sequence' : undefined
   }
 
   /** The first ready job, if it has another type, and if the queue is idle and keeps an order. */
@@ -5149,6 +5276,8 @@ interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   /** These two are there only if the job's caller gave them. */
   limitKey?: string
   timeout?: TimeSpan
+  /** The further members that its node takes in a settlement. */
+  accepts?: string[]
 }
 
 /** Options with times in milliseconds. */
@@ -5208,18 +5337,22 @@ const signalProperty: PropertyDescriptor = {
 }
 
 /** The second argument of a handler. */
-function handlerJobOf({ payload, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
+function handlerJobOf({ payload, accepts, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
   const job = Object.assign(details, { step: run.step, progress: progress.report })
   Object.defineProperty(job, runKey, { value: run })
   return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
 }
 
-/** Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. */
-function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number): Ending {
+/**
+ * Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. With
+ * `refund`, its start counts against no rate.
+ */
+function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number, refund: boolean): Ending {
   const { min, max, jitter } = breakerWait
   const wait = Math.min(Math.max(inMilliseconds(retryAfter, 'retryAfter'), min), max / (1 + jitter))
   const reason = breaker === undefined ? message : `the breaker ${breaker} is open`
-  return { word: 'release', report: { retryIn: spanText(wait * (1 + jitter * chance)), reason } }
+  const retryIn = spanText(wait * (1 + jitter * chance))
+  return { word: 'release', report: { retryIn, reason, ...refund && { refund } } }
 }
 
 /** A stack begins with the error's name and message, but a returned failure has none. */
@@ -5303,7 +5436,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { payload, ...details }: LeasedJob, { onError }: Plan): void {
+  function callOnError(error: unknown, { payload, accepts, ...details }: LeasedJob, { onError }: Plan): void {
     if (onError) inBackground((async () => onError(error, details))())
   }
 
@@ -5340,9 +5473,10 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
   async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
     const given = handlerJobOf(job, run, progress)
+    const slot: JobSlot = { job: given, guardedCalls: 0 }
     guardResult(Object(job.payload).parent)
     try {
-      const stop = await runAsJob(given, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
+      const stop = await runAsJob(slot, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = jobErrorOf(stop.result, plan.isFailure)
@@ -5356,7 +5490,10 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       }
       const { name, ...words } = run.describe(error)
       const refusal = plan.waitsForBreakers && !isRetry(error) && refusalIn(error)
-      if (refusal) return releaseFor(refusal, standIn() ? 0 : Math.random())
+      if (refusal) {
+        const refund = Boolean(job.accepts?.includes('refund')) && !slot.guardedCalls && !run.hasSaved
+        return releaseFor(refusal, standIn() ? 0 : Math.random(), refund)
+      }
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
       if (isExpected(ending, job)) return ending
@@ -5842,8 +5979,11 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const throwsIfTried = options?.throwIfTried ?? hasEffect
+    // It counts while it waits for permission, since another call's refusal may end the run meanwhile.
+    const uncount = countGuardedCall()
     const permission = await askPermission()
     if (!permission.allow) {
+      uncount()
       // A job that went on with the fallback would complete without its effect.
       if (fallback !== undefined && !(throwsIfTried && mayBeInJob())) return fallback
       throw refusal()
@@ -6458,12 +6598,17 @@ const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (
   }
 }
 
+const rateCountMax = 1_000_000_000
+const limitNumberRules = {
+  concurrency: integerIn(1, 10_000),
+  rate: objectOf({ count: integerIn(1, rateCountMax), per: spanBetween('1ms', '30d') }, 'count', 'per'),
+}
+const booleanRule = expecting('true or false', value => typeof value === 'boolean')
+
 const limitRule = allOf(
-  objectOf({
-    key: nameRule, concurrency: integerIn(1, 10_000),
-    rate: objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per'),
-  }, 'key'),
-  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate))
+  objectOf({ key: nameRule, ...limitNumberRules, cost: integerIn(0, rateCountMax) }, 'key'),
+  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate),
+  expecting("a cost of at most the rate's count", limit => !(limit.cost > limit.rate?.count)))
 
 const backoffRule = allOf(
   objectOf({
@@ -6536,8 +6681,7 @@ function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
 /** A node adds two tags to the jobs of a schedule. */
 function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  const overlap = expecting('true or false', value => typeof value === 'boolean')
-  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap })(options, '')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: booleanRule })(options, '')
   const { tags, runAt, debounce, replace, startBy } = job
   const forbidden = notIn('a schedule')
   objectOf({
@@ -6546,6 +6690,12 @@ function checkSchedule(job: NewJob, options: object, now: number): void {
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
+}
+
+function checkLimitChange(key: string, change: object): void {
+  if (key.startsWith('tribe:')) throw new Refusal(400, 'invalid_key', "Keys that begin with tribe: are Tribe's own.")
+  objectOf({ ...limitNumberRules, paused: booleanRule })(change, '')
+  if (!Object.keys(change).length) throw new Refusal(422, 'invalid_body', 'give concurrency, rate or paused')
 }
 
 /** Checks the members of a worker's request that come from its options. */
@@ -6565,14 +6715,15 @@ const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'complete
 
 /** The filters of a request for many jobs. */
 function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent, sequence] = listFilters.map(name => query.get(name) ?? undefined)
+  const [queue, type, state, tag, parent, sequence, key] = listFilters.map(name => query.get(name) ?? undefined)
   const isNarrow = Boolean(tag || parent || sequence)
-  const isValid = [queue, type, tag, sequence].every(name => name === undefined || isJobName(name))
+  const isValid = [queue, type, tag, sequence, key].every(name => name === undefined || isJobName(name))
     && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
     && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
   if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
-  return { queue, type, state, tag, parent, sequence }
+  if (key && (!queue || sequence)) throw new Refusal(422, 'invalid_parameter', 'key needs queue, and no sequence.')
+  return { queue, type, state, tag, parent, sequence, key }
 }
 
 /** Milliseconds. */
@@ -6850,6 +7001,8 @@ interface Turn {
   type: string
   priority: number
   runAt: number
+  /** Orders it among the due jobs of its priority. Default: `runAt`. */
+  place?: number
   /** It goes before the jobs of every priority. */
   keepsPlace: boolean
 }
@@ -6858,8 +7011,9 @@ type TurnOrder = (a: Turn, b: Turn) => number
 
 const byId: TurnOrder = (a, b) => a.id < b.id ? -1 : 1
 const byTime: TurnOrder = (a, b) => a.runAt - b.runAt || byId(a, b)
+const byPlace: TurnOrder = (a, b) => (a.place ?? a.runAt) - (b.place ?? b.runAt) || byId(a, b)
 const byTurn: TurnOrder = (a, b) => a.keepsPlace || b.keepsPlace
-  ? Number(b.keepsPlace) - Number(a.keepsPlace) || byId(a, b) : b.priority - a.priority || byTime(a, b)
+  ? Number(b.keepsPlace) - Number(a.keepsPlace) || byId(a, b) : b.priority - a.priority || byPlace(a, b)
 
 /** A binary heap from which any turn can be removed. */
 class TurnHeap {
@@ -6934,11 +7088,12 @@ class ImitatedTurns {
     if (!heap.first) queues.delete(turn.queue)
   }
 
-  /** The id of the next job among the due ones of these types, in one queue or in all. */
-  next(now: number, types: string[], queue?: string): string | undefined {
+  /** The id of the next job among the due ones of these types or all, in one queue or in all. */
+  next(now: number, types: string[] | undefined, queue?: string): string | undefined {
     while (this.later.first && this.later.first.runAt <= now) this.makeDue(this.later.first)
     for (;;) {
-      const [turn] = types.flatMap(type => this.heapsOf(type, queue)).map(heap => heap.first!).sort(byTurn)
+      const heaps = (types ?? [...this.due.keys()]).flatMap(type => this.heapsOf(type, queue))
+      const [turn] = heaps.map(heap => heap.first!).sort(byTurn)
       if (!turn || turn.runAt <= now) return turn?.id
       // The test has set `Date` back.
       this.put(turn)
@@ -6975,10 +7130,12 @@ interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its sequence. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its sequence and its limit. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** When it first fell due, which orders it within its limit key. Undefined: `runAt`. */
+  place?: number | undefined
   /** No attempt starts after this time. */
   startBy?: number | undefined
   /** Why it is cancelled, unless that was done by hand. */
@@ -7381,36 +7538,152 @@ class ImitatedSequences {
   }
 }
 
-// ---- The limit keys of the imitated node (docs/queues.md) ----
-//
-// No limit holds a job back here, but the keys take turns as on a node. There, a job's turn is the moment at which it
-// was both due and within its key's concurrency. So it is enough to remember when each of a key's slots became free.
+// ---- One limit key of the imitated node: its numbers, and what counts against them ----
 
 /** A time, and a number that orders the changes within one millisecond. */
 type Moment = [time: number, change: number]
 
+const costOf = (job: StoredJob): number => job.given.limit?.cost ?? 1
+
+const givenNumbers = ({ concurrency, rate }: LimitChange): LimitNumbers =>
+  ({ ...concurrency && { concurrency }, ...rate && { rate } })
+
+class ImitatedLimitKey {
+  readonly running = new Set<StoredJob>()
+  /** When the slots that have been used and are now free became so, oldest first. */
+  readonly freed: Moment[] = []
+  private readonly now: () => number
+  private fromJobs: LimitNumbers = {}
+  private override: LimitDetails['override']
+  /** The starts that have counted against a rate, oldest first. */
+  private starts: { token: string; at: number; cost: number }[] = []
+  private lastStartAt: number | undefined
+
+  constructor(now: () => number) {
+    this.now = now
+  }
+
+  /** Those in force. */
+  get numbers(): LimitNumbers {
+    return givenNumbers({ ...this.fromJobs, ...this.override })
+  }
+
+  /** Takes the numbers of its newest job. */
+  adopt(limit: LimitNumbers): void {
+    const period = this.period()
+    this.fromJobs = givenNumbers(limit)
+    if (this.period() !== period) this.starts = []
+  }
+
+  change(change: LimitChange): void {
+    this.starts = this.recentStarts()
+    const merged = { ...this.override, ...change }
+    const numbers = givenNumbers(merged)
+    const paused = Boolean(merged.paused)
+    const isEmpty = !paused && !numbers.concurrency && !numbers.rate
+    this.override = isEmpty ? undefined : { ...numbers, paused, by: 'test', at: new Date(this.now()).toISOString() }
+  }
+
+  /** What keeps this job from starting now. */
+  holdOf(job: StoredJob): LimitDetails['heldBy'] {
+    if (this.override?.paused) return 'pause'
+    if (this.running.size >= (this.numbers.concurrency ?? Infinity)) return 'concurrency'
+    return this.rateOpensFor(job) === undefined ? null : 'rate'
+  }
+
+  noteStart(job: StoredJob): void {
+    this.running.add(job)
+    this.lastStartAt = this.now()
+    this.starts = this.recentStarts()
+    if (this.numbers.rate) this.starts.push({ token: job.token!, at: this.now(), cost: costOf(job) })
+  }
+
+  refund(job: StoredJob): void {
+    this.starts = this.starts.filter(({ token }) => token !== job.token)
+  }
+
+  /** Undefined if a node would have forgotten the key. `held` is in the order of their starts. */
+  details(key: string, waitingCount: number, ready: number, held: StoredJob[]): LimitDetails | undefined {
+    const { numbers, override, lastStartAt } = this
+    const isInUse = waitingCount > 0 || this.running.size > 0 || this.spent() > 0
+    if (!isInUse && !override) return undefined
+
+    const paused = override?.paused ?? false
+    const heldBy = paused ? 'pause' : held[0] ? this.holdOf(held[0]) : null
+    const heldSince = held.reduce((since, job) => Math.min(since, job.runAt), Infinity)
+    return {
+      key, ...numbers, paused, ...override && { override }, fromJobs: this.fromJobs,
+      running: this.running.size, ready, held: held.length, ...numbers.rate && { spent: this.spent() },
+      longestWait: held.length ? spanText(this.now() - heldSince) : null, heldBy,
+      ...lastStartAt && { lastStartAt: new Date(lastStartAt).toISOString() },
+      ...heldBy === 'rate' && { heldUntil: new Date(this.rateOpensFor(held[0]!)!).toISOString() },
+    }
+  }
+
+  /** Undefined: it has room now. A job that costs more than the whole rate needs an empty window. */
+  private rateOpensFor(job: StoredJob): number | undefined {
+    const count = this.numbers.rate?.count ?? Infinity
+    let excess = this.spent() + Math.min(Math.max(costOf(job), 1), count) - count
+    if (excess <= 0) return undefined
+    return this.recentStarts().find(({ cost }) => (excess -= cost) <= 0)!.at + this.period()
+  }
+
+  private spent(): number {
+    return this.recentStarts().reduce((sum, { cost }) => sum + cost, 0)
+  }
+
+  private recentStarts(): ImitatedLimitKey['starts'] {
+    const since = this.now() - this.period()
+    return this.starts.filter(({ at }) => at > since)
+  }
+
+  /** Milliseconds, or 0 without a rate. */
+  private period(): number {
+    return inMilliseconds(this.numbers.rate?.per ?? 0, 'per')
+  }
+}
+
+// ---- The limit keys of the imitated node (docs/queues.md) ----
+//
+// A node admits jobs ahead of their leases. Here a key is asked when its job is next, so ready jobs reserve nothing.
+// The keys still take turns as on a node. There, a job's turn is the moment at which it was both due and within its
+// key's concurrency. So it is enough to remember when each of a key's slots became free.
+
 const byMoment = (a: Moment, b: Moment): number => a[0] - b[0] || a[1] - b[1]
 
-/** The job's limit, with a key that is distinct across queues. */
-function limitOf({ queue, given }: StoredJob): NewJob['limit'] {
-  return given.limit && { ...given.limit, key: keyIn(queue, given.limit.key) }
-}
+/** Each key has a line, and so do a queue's jobs without one. */
+const lineOf = ({ queue, given }: StoredJob): string => keyIn(queue, given.limit?.key ?? '')
 
-interface LimitKey {
-  running: Set<StoredJob>
-  /** When its jobs have started, within the period of its rate. */
-  starts: number[]
-  /** When the slots that have been used and are now free became so, oldest first. */
-  freed: Moment[]
-}
+/** Within its key, a job keeps its place. */
+const turnInLineOf = (job: StoredJob): Turn =>
+  ({ ...turnOf(job), queue: lineOf(job), ...job.given.limit && { place: job.place ?? job.runAt } })
 
 class ImitatedLimits {
   private readonly now: () => number
-  private readonly keys = new Map<string, LimitKey>()
-  /** The waiting jobs with a key, in one line for each key. */
+  private readonly keys = new Map<string, ImitatedLimitKey>()
   private readonly lines = new ImitatedTurns()
   private readonly waiting = new Map<string, { job: StoredJob; due: Moment; wasPassed: boolean }>()
+  /** The enqueues whose numbers their keys have seen. */
+  private readonly adopted = new WeakSet<NewJob>()
   private changeCount = 0
+
+  readonly routes: Routes = {
+    'GET /v1/queues/*/limits/*': (_, queue, name) => {
+      const details = this.detailsOf(queue, name)
+      if (!details) throw new Refusal(404, 'not_found', 'This key has neither an unfinished job nor an override.')
+      return answerWith(200, details)
+    },
+
+    'PUT /v1/queues/*/limits/*': ({ body }, queue, name) => {
+      this.change(queue, name, JSON.parse(body))
+      return answerWith(200)
+    },
+
+    'DELETE /v1/queues/*/limits/*': (_, queue, name) => {
+      this.change(queue, name, { concurrency: null, rate: null, paused: false })
+      return answerWith(204)
+    },
+  }
 
   constructor(now: () => number) {
     this.now = now
@@ -7418,45 +7691,72 @@ class ImitatedLimits {
 
   /** Call it after each change of a job's state, options or `runAt`. */
   noteChange(job: StoredJob): void {
-    // A replacement may have taken its limit away.
+    const change = ++this.changeCount
     this.waiting.delete(job.id)
     this.lines.remove(job.id)
-    const limit = limitOf(job)
-    if (!limit) return
-
-    const key = this.keyOf(job)
-    const change = ++this.changeCount
-    const hasStopped = job.state !== 'leased' && key.running.delete(job)
-    if (hasStopped && limit.concurrency) key.freed.push([this.now(), change])
-
     if (isInLine(job)) {
       this.waiting.set(job.id, { job, due: [job.runAt, change], wasPassed: false })
-      this.lines.put({ ...turnOf(job), queue: limit.key })
+      this.lines.put(turnInLineOf(job))
     }
-  }
-
-  /** Counts a job that starts. Throws if its `limit` would hold it back. */
-  takeSlot(job: StoredJob): void {
-    if (!limitOf(job)) return
-    if (!this.hasRoomFor(job)) throw notImitated(`a job that waits for its limit '${job.given.limit!.key}'`)
 
     const key = this.keyOf(job)
-    if (this.slotFreedFor(job)) key.freed.shift()
-    key.starts = [...this.recentStartsOf(job), this.now()]
-    key.running.add(job)
+    if (!key) return
+    if (!this.adopted.has(job.given)) key.adopt(job.given.limit!)
+    this.adopted.add(job.given)
+    const hasStopped = job.state !== 'leased' && key.running.delete(job)
+    if (hasStopped && key.numbers.concurrency) key.freed.push([this.now(), change])
+  }
+
+  /** Counts a job that starts. It has the token of its new lease. */
+  takeSlot(job: StoredJob): void {
+    const key = this.keyOf(job)
+    if (this.slotFreedFor(job)) key?.freed.shift()
+    key?.noteStart(job)
+  }
+
+  refund(job: StoredJob): void {
+    this.keyOf(job)?.refund(job)
+  }
+
+  /** For a due job. It also waits while the first of its key does not fit, or cheap jobs would starve that one. */
+  isHeld(job: StoredJob): boolean {
+    const key = this.keyOf(job)
+    return key !== undefined && [job, this.firstBeside(job)].some(each => key.holdOf(each))
+  }
+
+  /** The job that starts when `head` is the next due one of these types, in `queue` or in all. */
+  choose(head: StoredJob, types: string[], queue: string | undefined): StoredJob | undefined {
+    if (!head.given.limit) return head
+    const open = !this.isHeld(this.firstBeside(head, types)) ? head
+      : this.firstsOfLines(types, queue).sort((a, b) => byTurn(turnOf(a), turnOf(b))).find(job => !this.isHeld(job))
+    if (!open?.given.limit) return open
+
+    const passer = this.passerOf(open, types)
+    this.waiting.get(open.id)!.wasPassed = passer !== undefined
+    return passer ?? this.firstBeside(open, types)
+  }
+
+  /** The first due job in the line of a due job, among these types or all. */
+  private firstBeside(job: StoredJob, types?: string[]): StoredJob {
+    return this.waiting.get(this.lines.next(this.now(), types, lineOf(job))!)!.job
+  }
+
+  private firstsOfLines(types: string[], queue: string | undefined): StoredJob[] {
+    return this.lines.nextOfEachQueue(this.now(), types).map(id => this.waiting.get(id)!.job)
+      .filter(job => job.queue === (queue ?? job.queue))
   }
 
   /** The job of another key that goes before `head`, because it has the earliest turn. A job is passed only once. */
-  passerOf(head: StoredJob, types: string[]): StoredJob | undefined {
-    const waiting = this.waiting.get(head.id)
+  private passerOf(head: StoredJob, types: string[]): StoredJob | undefined {
+    const waiting = this.waiting.get(head.id)!
     // A job that has had its turn since it was due has the earliest one.
-    if (!waiting || waiting.wasPassed || head.keepsPlace || this.turnMomentOf(head) === waiting.due) return undefined
+    if (waiting.wasPassed || head.keepsPlace || this.turnMomentOf(head) === waiting.due) return undefined
 
-    const first = this.lines.nextOfEachQueue(this.now(), types).map(id => this.waiting.get(id)!.job)
-      .filter(job => job.queue === head.queue && priorityOf(job) === priorityOf(head) && this.hasRoomFor(job))
-      .reduce((best, job) => byMoment(this.turnMomentOf(job), this.turnMomentOf(best)) < 0 ? job : best, head)
-    waiting.wasPassed = first !== head
-    return waiting.wasPassed ? first : undefined
+    const isEarlier = (a: StoredJob, b: StoredJob): boolean => byMoment(this.turnMomentOf(a), this.turnMomentOf(b)) < 0
+    const first = this.firstsOfLines(types, head.queue)
+      .filter(job => job.given.limit && priorityOf(job) === priorityOf(head))
+      .reduce((best, job) => isEarlier(job, best) && !this.isHeld(job) ? job : best, head)
+    return lineOf(first) === lineOf(head) ? undefined : first
   }
 
   private turnMomentOf(job: StoredJob): Moment {
@@ -7467,25 +7767,31 @@ class ImitatedLimits {
 
   /** Undefined if the key has a slot that was never used. */
   private slotFreedFor(job: StoredJob): Moment | undefined {
-    const { running, freed } = this.keyOf(job)
-    return running.size + freed.length >= (limitOf(job)!.concurrency ?? Infinity) ? freed[0] : undefined
+    const key = this.keyOf(job)
+    if (!key) return undefined
+    return key.running.size + key.freed.length >= (key.numbers.concurrency ?? Infinity) ? key.freed[0] : undefined
   }
 
-  private hasRoomFor(job: StoredJob): boolean {
-    const { rate, concurrency } = limitOf(job)!
-    return this.recentStartsOf(job).length < (rate?.count ?? Infinity)
-      && this.keyOf(job).running.size < (concurrency ?? Infinity)
+  private change(queue: string, name: string, change: LimitChange): void {
+    checkLimitChange(name, change)
+    this.keyNamed(keyIn(queue, name)).change(change)
   }
 
-  private recentStartsOf(job: StoredJob): number[] {
-    const since = this.now() - inMilliseconds(limitOf(job)!.rate?.per ?? 0, 'per')
-    return this.keyOf(job).starts.filter(time => time > since)
+  private detailsOf(queue: string, name: string): object | undefined {
+    const line = keyIn(queue, name)
+    const waiting = [...this.waiting.values()].map(({ job }) => job).filter(job => lineOf(job) === line)
+    const due = waiting.filter(job => job.runAt <= this.now())
+    const held = due.filter(job => this.isHeld(job)).sort((a, b) => byTurn(turnInLineOf(a), turnInLineOf(b)))
+    return this.keys.get(line)?.details(name, waiting.length, due.length - held.length, held)
   }
 
-  private keyOf(job: StoredJob): LimitKey {
-    const name = limitOf(job)!.key
-    if (!this.keys.has(name)) this.keys.set(name, { running: new Set(), starts: [], freed: [] })
-    return this.keys.get(name)!
+  private keyOf(job: StoredJob): ImitatedLimitKey | undefined {
+    return job.given.limit ? this.keyNamed(lineOf(job)) : undefined
+  }
+
+  private keyNamed(line: string): ImitatedLimitKey {
+    if (!this.keys.has(line)) this.keys.set(line, new ImitatedLimitKey(this.now))
+    return this.keys.get(line)!
   }
 }
 
@@ -7635,23 +7941,23 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     for (;;) {
       sequences.admit()
       const head = jobs.get(turns.next(now(), types, queue) ?? '')
-      if (!head) return undefined
-      const job = limits.passerOf(head, types) ?? head
-      if (!maybeDiscard(job)) return job
+      const job = head && limits.choose(head, types, queue)
+      if (!job || !maybeDiscard(job)) return job
     }
   }
 
   function lease(job: StoredJob): LeasedJob {
+    job.token = nextSerial()
+    job.place ??= job.runAt
     limits.takeSlot(job)
     keys.noteStart(job)
     setState(job, 'leased')
     job.keepsPlace = false
-    job.token = nextSerial()
     job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({
-      ...fieldsOf(job), token: job.token, limitKey: limit?.key,
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key, accepts: ['refund'],
       ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
     }))
   }
@@ -7659,7 +7965,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
     if (job.isBehind) return 'held'
-    if (job.runAt <= now()) return 'ready'
+    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
@@ -7684,6 +7990,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
+    job.place = undefined
     keys.noteEnd(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
@@ -7717,12 +8024,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent, sequence } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence, key } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
     const children = parent ? jobs.get(parent)?.children ?? [] : undefined
     // No child has a sequence.
     const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
+      && (!key || job.given.limit?.key === key)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
@@ -7791,6 +8099,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
+    ...limits.routes,
     'POST /v1/jobs': enqueueOne,
     'POST /v1/jobs/batch': enqueueBatch,
 
@@ -7824,10 +8133,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
 
-    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0, refund }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
       job.keepsPlace = delay === 0 && job.savedWith === job.token
+      if (refund) limits.refund(job)
+      // With its old place, a job that is always released would block its key.
+      if (delay === 0 && !job.keepsPlace) job.place = undefined
       putBackOrExpire(job, delay)
     }),
 
@@ -7934,7 +8246,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.cancelReason = undefined
       keys.noteRetry(job)
       sequences.maybeJoin(job)
-      if (stateOf(job) !== 'ready') putBack(job, 0)
+      if (job.state !== 'waiting' || job.runAt > now()) putBack(job, 0)
       return answerWith(200)
     },
   }
@@ -9358,7 +9670,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const jobs = jobsOver(connection, requests)
   const tribe = {
     ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
-    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests),
+    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests), ...limitsOver(requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
@@ -9407,6 +9719,8 @@ export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const editJob: Tribe['editJob'] = standard.editJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
+export const setLimit: Tribe['setLimit'] = standard.setLimit
+export const getLimit: Tribe['getLimit'] = standard.getLimit
 export const publish: Tribe['publish'] = standard.publish
 export const grant: Tribe['grant'] = standard.grant
 export const revokeGrants: Tribe['revokeGrants'] = standard.revokeGrants

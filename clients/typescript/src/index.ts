@@ -11,6 +11,7 @@ import { currentJob } from './jobs/current.js'
 import { definitionsOver } from './jobs/definitions.js'
 import { editsOver } from './jobs/edits.js'
 import { jobRequestsOver, jobsOver } from './jobs/jobs.js'
+import { limitsOver } from './jobs/limits.js'
 import { metricsOver } from './metrics/metrics.js'
 import { outboxOver } from './outbox/outbox.js'
 import { drizzleQuery } from './outbox/table.js'
@@ -30,7 +31,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const jobs = jobsOver(connection, requests)
   const tribe = {
     ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
-    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests),
+    defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests), ...limitsOver(requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
@@ -79,6 +80,8 @@ export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const editJob: Tribe['editJob'] = standard.editJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
+export const setLimit: Tribe['setLimit'] = standard.setLimit
+export const getLimit: Tribe['getLimit'] = standard.getLimit
 export const publish: Tribe['publish'] = standard.publish
 export const grant: Tribe['grant'] = standard.grant
 export const revokeGrants: Tribe['revokeGrants'] = standard.revokeGrants

@@ -1,6 +1,7 @@
 import type { Handler, WorkOptions } from '../api.js'
 import type { Outbox } from '../outbox/api.js'
 import type { EnqueueOptions, JobToEnqueue } from './jobs.js'
+import type { LimitNumbers } from './limits.js'
 import type { TimeSpan } from './time.js'
 
 type Unchanged = string | number | boolean | bigint | null | undefined
@@ -29,7 +30,7 @@ export interface PayloadSchema<Input = unknown, Output = Input> {
 /** The same text for every job, or a function that makes it from the payload. */
 export type KeyOf<Payload> = string | ((payload: Payload) => string)
 
-/** The options of `enqueue`, with keys and tags that may depend on the payload. */
+/** The options of `enqueue`, with keys, tags and a cost that may depend on the payload. */
 export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions,
   'runAt' | 'tags' | 'unique' | 'debounce' | 'replace' | 'sequence' | 'limit' | 'idempotencyKey'> {
   tags?: KeyOf<Payload>[] | ((payload: Payload) => string[])
@@ -37,7 +38,7 @@ export interface DefinitionOptions<Payload> extends Omit<EnqueueOptions,
   debounce?: { key: KeyOf<Payload>; for: TimeSpan; max?: TimeSpan }
   replace?: KeyOf<Payload>
   sequence?: KeyOf<Payload> | { key: KeyOf<Payload>; onDead?: 'continue' | 'block' }
-  limit?: { key: KeyOf<Payload>; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  limit?: LimitNumbers & { key: KeyOf<Payload>; cost?: number | ((payload: Payload) => number) }
   /** Only a function, since one fixed key would allow one job a day. */
   idempotencyKey?: (payload: Payload) => string
 }

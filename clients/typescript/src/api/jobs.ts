@@ -1,3 +1,4 @@
+import type { JobLimit } from './limits.js'
 import type { TimeSpan } from './time.js'
 import type { TraceContext } from './tracing.js'
 
@@ -44,7 +45,7 @@ export interface EnqueueOptions {
   /** How long an attempt may take. Default: `'60s'` for a pushed call, and no limit at a worker. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
-  limit?: { key: string; concurrency?: number; rate?: { count: number; per: TimeSpan } }
+  limit?: JobLimit
   /** A job for the same queue, enqueued when this one completes. Its handler gets `{ payload, parent }`. */
   onComplete?: FollowUp
   /** The same, when this one has failed for good. */

@@ -11,6 +11,8 @@ export interface JobFilter {
   parent?: string | undefined
   /** Needs `queue`. The unfinished jobs of this sequence match, and so does a dead one that blocks it, in order. */
   sequence?: string | undefined
+  /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
+  key?: string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */

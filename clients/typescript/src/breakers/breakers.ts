@@ -3,7 +3,7 @@ import type { Connection } from '../transport/connection.js'
 import { blameOf, describe, isBreakerOpen, isCallerError, isSchemaMismatch, isSignal } from '../common/failures.js'
 import { deniedResponse, isRetry, outcomeOf, retryAfterOf, returnedError, statusOf, type Failure } from '../common/failures.js'
 import type { HiddenWork } from '../transport/hidden-work.js'
-import { mayBeInJob } from '../jobs/current.js'
+import { countGuardedCall, mayBeInJob } from '../jobs/current.js'
 import { isBuilding, type Answer } from '../transport/platform.js'
 import { after, checkOptions, clock, inMilliseconds, limited, spanText, stopTimer } from '../common/time.js'
 import { segment } from '../common/values.js'
@@ -259,8 +259,11 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
     const throwsIfTried = options?.throwIfTried ?? hasEffect
+    // It counts while it waits for permission, since another call's refusal may end the run meanwhile.
+    const uncount = countGuardedCall()
     const permission = await askPermission()
     if (!permission.allow) {
+      uncount()
       // A job that went on with the fallback would complete without its effect.
       if (fallback !== undefined && !(throwsIfTried && mayBeInJob())) return fallback
       throw refusal()

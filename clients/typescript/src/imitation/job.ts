@@ -13,10 +13,12 @@ export interface StoredJob {
   queue: string
   given: NewJob
   idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock and its sequence. */
+  /** `waiting` is shown as `scheduled`, `retrying`, `ready` or `held`, by the clock, its sequence and its limit. */
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** When it first fell due, which orders it within its limit key. Undefined: `runAt`. */
+  place?: number | undefined
   /** No attempt starts after this time. */
   startBy?: number | undefined
   /** Why it is cancelled, unless that was done by hand. */

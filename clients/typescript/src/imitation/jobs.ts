@@ -165,23 +165,23 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     for (;;) {
       sequences.admit()
       const head = jobs.get(turns.next(now(), types, queue) ?? '')
-      if (!head) return undefined
-      const job = limits.passerOf(head, types) ?? head
-      if (!maybeDiscard(job)) return job
+      const job = head && limits.choose(head, types, queue)
+      if (!job || !maybeDiscard(job)) return job
     }
   }
 
   function lease(job: StoredJob): LeasedJob {
+    job.token = nextSerial()
+    job.place ??= job.runAt
     limits.takeSlot(job)
     keys.noteStart(job)
     setState(job, 'leased')
     job.keepsPlace = false
-    job.token = nextSerial()
     job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({
-      ...fieldsOf(job), token: job.token, limitKey: limit?.key,
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key, accepts: ['refund'],
       ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
     }))
   }
@@ -189,7 +189,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   function stateOf(job: StoredJob): JobDetails['state'] {
     if (job.state !== 'waiting') return job.state
     if (job.isBehind) return 'held'
-    if (job.runAt <= now()) return 'ready'
+    if (job.runAt <= now()) return limits.isHeld(job) ? 'held' : 'ready'
     return job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
@@ -214,6 +214,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
+    job.place = undefined
     keys.noteEnd(job)
     if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
@@ -247,12 +248,13 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent, sequence } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence, key } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
     const children = parent ? jobs.get(parent)?.children ?? [] : undefined
     // No child has a sequence.
     const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
+      && (!key || job.given.limit?.key === key)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
@@ -321,6 +323,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
+    ...limits.routes,
     'POST /v1/jobs': enqueueOne,
     'POST /v1/jobs/batch': enqueueBatch,
 
@@ -354,10 +357,13 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       putBackOrExpire(job, retryIn ? inMilliseconds(retryIn, 'retryIn') : pause)
     }),
 
-    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
+    'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0, refund }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
       job.keepsPlace = delay === 0 && job.savedWith === job.token
+      if (refund) limits.refund(job)
+      // With its old place, a job that is always released would block its key.
+      if (delay === 0 && !job.keepsPlace) job.place = undefined
       putBackOrExpire(job, delay)
     }),
 
@@ -464,7 +470,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       job.cancelReason = undefined
       keys.noteRetry(job)
       sequences.maybeJoin(job)
-      if (stateOf(job) !== 'ready') putBack(job, 0)
+      if (job.state !== 'waiting' || job.runAt > now()) putBack(job, 0)
       return answerWith(200)
     },
   }

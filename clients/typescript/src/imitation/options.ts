@@ -84,12 +84,17 @@ const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (
   }
 }
 
+const rateCountMax = 1_000_000_000
+const limitNumberRules = {
+  concurrency: integerIn(1, 10_000),
+  rate: objectOf({ count: integerIn(1, rateCountMax), per: spanBetween('1ms', '30d') }, 'count', 'per'),
+}
+const booleanRule = expecting('true or false', value => typeof value === 'boolean')
+
 const limitRule = allOf(
-  objectOf({
-    key: nameRule, concurrency: integerIn(1, 10_000),
-    rate: objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per'),
-  }, 'key'),
-  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate))
+  objectOf({ key: nameRule, ...limitNumberRules, cost: integerIn(0, rateCountMax) }, 'key'),
+  expecting('concurrency, rate or both', limit => limit.concurrency || limit.rate),
+  expecting("a cost of at most the rate's count", limit => !(limit.cost > limit.rate?.count)))
 
 const backoffRule = allOf(
   objectOf({
@@ -162,8 +167,7 @@ export function checkChildren(jobs: NewJob[], parentQueue: string, now: number):
 /** A node adds two tags to the jobs of a schedule. */
 export function checkSchedule(job: NewJob, options: object, now: number): void {
   checkJob(job, now)
-  const overlap = expecting('true or false', value => typeof value === 'boolean')
-  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap })(options, '')
+  objectOf({ misfire: oneOf('fire_once', 'skip'), overlap: booleanRule })(options, '')
   const { tags, runAt, debounce, replace, startBy } = job
   const forbidden = notIn('a schedule')
   objectOf({
@@ -172,6 +176,12 @@ export function checkSchedule(job: NewJob, options: object, now: number): void {
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
+}
+
+export function checkLimitChange(key: string, change: object): void {
+  if (key.startsWith('tribe:')) throw new Refusal(400, 'invalid_key', "Keys that begin with tribe: are Tribe's own.")
+  objectOf({ ...limitNumberRules, paused: booleanRule })(change, '')
+  if (!Object.keys(change).length) throw new Refusal(422, 'invalid_body', 'give concurrency, rate or paused')
 }
 
 /** Checks the members of a worker's request that come from its options. */
@@ -191,14 +201,15 @@ const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'complete
 
 /** The filters of a request for many jobs. */
 export function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent, sequence] = listFilters.map(name => query.get(name) ?? undefined)
+  const [queue, type, state, tag, parent, sequence, key] = listFilters.map(name => query.get(name) ?? undefined)
   const isNarrow = Boolean(tag || parent || sequence)
-  const isValid = [queue, type, tag, sequence].every(name => name === undefined || isJobName(name))
+  const isValid = [queue, type, tag, sequence, key].every(name => name === undefined || isJobName(name))
     && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
     && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
   if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
-  return { queue, type, state, tag, parent, sequence }
+  if (key && (!queue || sequence)) throw new Refusal(422, 'invalid_parameter', 'key needs queue, and no sequence.')
+  return { queue, type, state, tag, parent, sequence, key }
 }
 
 /** Milliseconds. */

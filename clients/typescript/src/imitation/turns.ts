@@ -9,6 +9,8 @@ export interface Turn {
   type: string
   priority: number
   runAt: number
+  /** Orders it among the due jobs of its priority. Default: `runAt`. */
+  place?: number
   /** It goes before the jobs of every priority. */
   keepsPlace: boolean
 }
@@ -17,8 +19,9 @@ type TurnOrder = (a: Turn, b: Turn) => number
 
 const byId: TurnOrder = (a, b) => a.id < b.id ? -1 : 1
 const byTime: TurnOrder = (a, b) => a.runAt - b.runAt || byId(a, b)
-const byTurn: TurnOrder = (a, b) => a.keepsPlace || b.keepsPlace
-  ? Number(b.keepsPlace) - Number(a.keepsPlace) || byId(a, b) : b.priority - a.priority || byTime(a, b)
+const byPlace: TurnOrder = (a, b) => (a.place ?? a.runAt) - (b.place ?? b.runAt) || byId(a, b)
+export const byTurn: TurnOrder = (a, b) => a.keepsPlace || b.keepsPlace
+  ? Number(b.keepsPlace) - Number(a.keepsPlace) || byId(a, b) : b.priority - a.priority || byPlace(a, b)
 
 /** A binary heap from which any turn can be removed. */
 class TurnHeap {
@@ -93,11 +96,12 @@ export class ImitatedTurns {
     if (!heap.first) queues.delete(turn.queue)
   }
 
-  /** The id of the next job among the due ones of these types, in one queue or in all. */
-  next(now: number, types: string[], queue?: string): string | undefined {
+  /** The id of the next job among the due ones of these types or all, in one queue or in all. */
+  next(now: number, types: string[] | undefined, queue?: string): string | undefined {
     while (this.later.first && this.later.first.runAt <= now) this.makeDue(this.later.first)
     for (;;) {
-      const [turn] = types.flatMap(type => this.heapsOf(type, queue)).map(heap => heap.first!).sort(byTurn)
+      const heaps = (types ?? [...this.due.keys()]).flatMap(type => this.heapsOf(type, queue))
+      const [turn] = heaps.map(heap => heap.first!).sort(byTurn)
       if (!turn || turn.runAt <= now) return turn?.id
       // The test has set `Date` back.
       this.put(turn)

@@ -4,24 +4,26 @@ import { builtinModule } from '../transport/platform.js'
 // ---- The job that the caller runs in ----
 
 /** It is emptied when the run ends, since a connection that a handler has opened keeps the context for good. */
-interface JobSlot {
+export interface JobSlot {
   job: Job | undefined
+  /** The run's calls through breakers, apart from the refused ones. */
+  guardedCalls: number
 }
 
 interface JobContext {
   /** Undefined: the runtime has no `AsyncLocalStorage`. */
   storage: { getStore(): JobSlot | undefined; run<Result>(slot: JobSlot, work: () => Result): Result } | undefined
   /** The runs that are under way in this process. */
-  runCount: number
+  running: Set<JobSlot>
 }
 
 /** The context is global, because a bundle may load this file twice. */
-const jobContextKey = Symbol.for('tribe.jobContext')
+const jobContextKey = Symbol.for('tribe.runningJobs')
 const jobContextHome = globalThis as unknown as Record<symbol, JobContext | undefined>
 
 function newJobContext(): JobContext {
   const Storage = Object(globalThis).AsyncLocalStorage ?? builtinModule('async_hooks')?.AsyncLocalStorage
-  return { storage: Storage && new Storage(), runCount: 0 }
+  return { storage: Storage && new Storage(), running: new Set() }
 }
 
 /**
@@ -39,19 +41,27 @@ export function currentJob(): Job | undefined {
  * that has ended: a rate limiter starts each call from the end of the one before.
  */
 export function mayBeInJob(): boolean {
-  const { storage, runCount = 0 } = jobContextHome[jobContextKey] ?? {}
-  return runCount > 0 && (!storage || storage.getStore() !== undefined)
+  const { storage, running } = jobContextHome[jobContextKey] ?? {}
+  return Boolean(running?.size) && (!storage || storage.getStore() !== undefined)
 }
 
-/** Makes `job` the current one for all that `run` starts, until it ends. */
-export async function runAsJob<Result>(job: Job, run: () => Promise<Result>): Promise<Result> {
+/** Counts a call through a breaker for each run that may be making it. The returned function takes that back. */
+export function countGuardedCall(): () => void {
+  const context = jobContextHome[jobContextKey]
+  const own = context?.storage?.getStore()
+  const slots = own?.job ? [own] : mayBeInJob() ? [...context!.running] : []
+  for (const slot of slots) slot.guardedCalls++
+  return () => { for (const slot of slots) slot.guardedCalls-- }
+}
+
+/** Makes the slot's job the current one for all that `run` starts, until it ends. */
+export async function runAsJob<Result>(slot: JobSlot, run: () => Promise<Result>): Promise<Result> {
   const context = jobContextHome[jobContextKey] ??= newJobContext()
-  const slot: JobSlot = { job }
-  context.runCount++
+  context.running.add(slot)
   try {
     return await (context.storage ? context.storage.run(slot, run) : run())
   } finally {
-    context.runCount--
+    context.running.delete(slot)
     slot.job = undefined
   }
 }

@@ -3,6 +3,7 @@ import type { DefinitionOptions, JobDefinition, JobHandler, PayloadSchema } from
 import type { EnqueueOptions, JobToEnqueue } from '../api/jobs.js'
 import { checkOptions, optionError } from '../common/time.js'
 import { decode, encode, plainJSON, refuse, shortened } from '../common/values.js'
+import { wholeCostOf } from './costs.js'
 import { isJobName } from './jobs.js'
 
 // ---- Declared jobs ----
@@ -71,6 +72,9 @@ function optionsFor(type: string, payload: unknown, declared: Declared, given: E
     checkedKey(key, payload, `The function for ${option} of the job '${type}'`)
   const options = mapKeys({ ...declared, ...replacements },
     (key, option) => typeof key === 'function' ? checked(key(payload), option) : key)
+  if (typeof options.limit?.cost === 'function') {
+    options.limit.cost = wholeCostOf(options.limit.cost(payload), `The cost of the job '${type}'`)
+  }
 
   const declaredTags = typeof options.tags === 'function'
     ? [options.tags(payload)].flat().map(tag => checked(tag, 'tags')) : options.tags ?? []

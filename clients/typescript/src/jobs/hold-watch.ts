@@ -13,8 +13,8 @@ type WaitingFor = 'limit' | 'sequence'
 
 /**
  * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
- * for. Those behind a limit are; a pause or an open breaker may last for hours. So may a sequence, unless some job of
- * the queue is running or ready.
+ * for. Those behind a limit are; an open breaker, or a pause of the queue or a key, may last for hours. So may a
+ * sequence, unless some job of the queue is running or ready.
  */
 export function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
   let blocked: { id: string; since: number } | undefined
@@ -31,17 +31,19 @@ export function holdWatch(queue: string, type: string, insist: JobRequests['insi
   }
 
   /** What jobs of this type are waiting for. */
-  async function causeOfWait({ rate, concurrency, breakerState, counts }: any): Promise<WaitingFor | undefined> {
+  async function causeOfWait(rules: any): Promise<WaitingFor | undefined> {
+    const { rate, concurrency, breakerState, counts } = rules
+    const mayLimitHold = rules.unpausedHeld !== false
     const held = counts?.held ? await firstJob({ type, state: 'held' }) : undefined
-    if (held && !held.behind) return 'limit'
+    if (mayLimitHold && held && !held.behind) return 'limit'
     const isLimited = rate || concurrency || breakerState === 'half_open'
     if (isLimited && counts?.ready && await firstJob({ type, state: 'ready' })) return 'limit'
     if (!held) return undefined
 
     // Any number of parked jobs may be listed before one that a limit holds.
     const { waiting } = await insist(`/v1/queues/${segment(queue)}/sequences`, undefined, 0)
-    if (counts.held > waiting) return 'limit'
-    return counts.leased || counts.ready ? 'sequence' : undefined
+    if (mayLimitHold && counts.held > waiting) return 'limit'
+    return waiting && (counts.leased || counts.ready) ? 'sequence' : undefined
   }
 
   /** The first ready job, if it has another type, and if the queue is idle and keeps an order. */

@@ -8,6 +8,7 @@ import { DebounceOrder, SequenceOrder, type Enqueued } from './debounce-order.js
 import { isPassing } from '../common/failures.js'
 import { notImitated } from '../imitation/imitation.js'
 import { splitIntoBatches, type PreparedJob } from './batches.js'
+import { withWholeCosts } from './costs.js'
 import { guardResult } from './results.js'
 import { randomName } from '../transport/platform.js'
 import { checkOptions, clock, inMilliseconds, optionError, sleep, spanText } from '../common/time.js'
@@ -39,7 +40,7 @@ export const waitEventsMax = 16
 /** Children that one step can spawn. */
 export const spawnJobsMax = 1000
 
-export const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence']
+export const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -117,7 +118,7 @@ export function jobOf(type: string, payload: unknown, options: EnqueueOptions, w
   const ownKeys = [Object(unique).key ?? unique, debounce?.key, rest.replace, sequenceKeyOf(rest)]
   checkKeys(`the job '${type}'`, [...ownKeys, limitKeys, rest.tags])
   return {
-    type, payload, ...rest,
+    type, payload, ...withWholeCosts(rest),
     ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },

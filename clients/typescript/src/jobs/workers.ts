@@ -6,7 +6,7 @@ import { describe, isDiscard, isLeaseOver, isNotImitated, isOutage, isPassing } 
 import { isRateLimit, isRetry, isSignal, jobErrorOf, refusalIn, retryAfterOf } from '../common/failures.js'
 import type { HiddenWork } from '../transport/hidden-work.js'
 import { settlerOver, type Settle } from './batches.js'
-import { runAsJob } from './current.js'
+import { runAsJob, type JobSlot } from './current.js'
 import { checkHandlers, findHandler, handlerOptions, listHandlers } from './definitions.js'
 import type { Handlers } from './definitions.js'
 import { holdWatch } from './hold-watch.js'
@@ -29,6 +29,8 @@ export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   /** These two are there only if the job's caller gave them. */
   limitKey?: string
   timeout?: TimeSpan
+  /** The further members that its node takes in a settlement. */
+  accepts?: string[]
 }
 
 /** Options with times in milliseconds. */
@@ -88,18 +90,22 @@ const signalProperty: PropertyDescriptor = {
 }
 
 /** The second argument of a handler. */
-function handlerJobOf({ payload, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
+function handlerJobOf({ payload, accepts, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
   const job = Object.assign(details, { step: run.step, progress: progress.report })
   Object.defineProperty(job, runKey, { value: run })
   return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
 }
 
-/** Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. */
-function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number): Ending {
+/**
+ * Gives a job back while a service is known to be down. `chance` is from 0 to 1, and spreads the jobs' returns. With
+ * `refund`, its start counts against no rate.
+ */
+function releaseFor({ breaker, retryAfter = '5s', message }: TribeError, chance: number, refund: boolean): Ending {
   const { min, max, jitter } = breakerWait
   const wait = Math.min(Math.max(inMilliseconds(retryAfter, 'retryAfter'), min), max / (1 + jitter))
   const reason = breaker === undefined ? message : `the breaker ${breaker} is open`
-  return { word: 'release', report: { retryIn: spanText(wait * (1 + jitter * chance)), reason } }
+  const retryIn = spanText(wait * (1 + jitter * chance))
+  return { word: 'release', report: { retryIn, reason, ...refund && { refund } } }
 }
 
 /** A stack begins with the error's name and message, but a returned failure has none. */
@@ -183,7 +189,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { payload, ...details }: LeasedJob, { onError }: Plan): void {
+  function callOnError(error: unknown, { payload, accepts, ...details }: LeasedJob, { onError }: Plan): void {
     if (onError) inBackground((async () => onError(error, details))())
   }
 
@@ -220,9 +226,10 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
   async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
     const given = handlerJobOf(job, run, progress)
+    const slot: JobSlot = { job: given, guardedCalls: 0 }
     guardResult(Object(job.payload).parent)
     try {
-      const stop = await runAsJob(given, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
+      const stop = await runAsJob(slot, () => run.followInTime(() => plan.handler(payloadOf(job) as never, given)))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = jobErrorOf(stop.result, plan.isFailure)
@@ -236,7 +243,10 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       }
       const { name, ...words } = run.describe(error)
       const refusal = plan.waitsForBreakers && !isRetry(error) && refusalIn(error)
-      if (refusal) return releaseFor(refusal, standIn() ? 0 : Math.random())
+      if (refusal) {
+        const refund = Boolean(job.accepts?.includes('refund')) && !slot.guardedCalls && !run.hasSaved
+        return releaseFor(refusal, standIn() ? 0 : Math.random(), refund)
+      }
       const report = { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }
       const ending: Ending = { word: 'fail', report, error, attempt: run.attempt }
       if (isExpected(ending, job)) return ending

@@ -119,6 +119,10 @@ export class Run {
     this.end = new RunEnd(settings)
   }
 
+  get hasSaved(): boolean {
+    return this.end.hasSaved
+  }
+
   /** A node counts attempts from the last new result. */
   get attempt(): number {
     return this.end.hasSaved ? 1 : this.settings.attempt
