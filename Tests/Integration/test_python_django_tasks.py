@@ -193,6 +193,7 @@ def test_a_task_has_options_of_its_own(shop):
             ({"cron": "@daily"}, "needs a default"), ({"time_zone": "UTC"}, "needs cron"),
             ({"expires_in": "soon"}, "not a time span"), ({"wait_for_commit": 0}, "True or False"),
             ({"unique": "tour:{tour}"}, "none of the parameters: id"),
+            ({"limit": {"key": "k", "concurrency": 1, "cost": lambda tour: 1}}, "not a parameter"),
         ]:
             with raises(InvalidTask, words):
                 task(**options)(needs_argument)

@@ -48,7 +48,9 @@ OPTIONS = [
     {"replace": "k", "unique": "k"}, {"replace": "k", "delay": 1}, {"replace": ""},
     *({"limit": value} for value in (
         {"key": "k"}, {"concurrency": 1}, {"key": "k", "concurrency": 10_000}, {"key": "k", "concurrency": 10_001},
-        {"key": "k", "rate": {"count": 1}}, {"key": "k", "rate": {"count": 10**9, "per": "30d"}})),
+        {"key": "k", "rate": {"count": 1}}, {"key": "k", "rate": {"count": 10**9, "per": "30d"}},
+        {"key": "k", "cost": 1},
+        *({"key": "k", "rate": {"count": 5, "per": 1}, "cost": cost} for cost in (0, 5, 5.5)))),
     *({"on_dead": value} for value in (
         {}, FOLLOW_UP, FOLLOW_UP | {"queue": "q"}, FOLLOW_UP | {"on_dead": FOLLOW_UP}, FOLLOW_UP | {"priority": 10},
         FOLLOW_UP | {"delay": 1, "expires_in": 1, "tags": ["a"]}, FOLLOW_UP | {"payload": "x" * 70_000},

@@ -25,6 +25,7 @@ from ._failures import (
 from ._hidden_work import maybe_report_error
 from ._io import ASYNC, BLOCKING, IO, P, T, finish, wrap
 from ._log import warn_once
+from ._runs import calling_runs
 from ._text import head_of, is_name
 from ._time import span_text
 
@@ -107,8 +108,14 @@ class Breaker:
         state = state_of(self.name)
         # A task inherits the guards around its start, and may outlive them.
         guards = tuple(guard for guard in _open_guards.get() if not guard.call.has_ended)
+        # It counts while it waits for permission, since another call's refusal may end the run meanwhile.
+        runs = calling_runs()
+        for run in runs:
+            run.guarded_calls += 1
         call = await state.begin_call(io, is_nested=any(guard.state is state for guard in guards))
         if call is None:
+            for run in runs:
+                run.guarded_calls -= 1
             refusal = BreakerOpen(f"The circuit breaker '{self.name}' is open", 503, "breaker_open")
             refusal.name = self.name
             refusal.retry_after = state.find_time_left()

@@ -1,4 +1,6 @@
 """The options of a job, and their form in a request."""
+import math
+import numbers
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Literal, NotRequired, Required, TypedDict
@@ -38,6 +40,11 @@ class Limit(TypedDict, total=False):
     key: Required[str]
     concurrency: int
     rate: Rate
+    cost: float | Callable[..., float]
+    """How much of the key's rate each start spends. It is rounded up. Default: 1.
+
+    In a declared job, it may be a function of some of the job's parameters, such as `lambda text: len(text) / 4`.
+    """
 
 
 class FollowUp(TypedDict, total=False):
@@ -91,6 +98,7 @@ class EnqueueOptions(Options, total=False):
 
 
 _CLIENT_OPTIONS = ("idempotency_key", "trace")
+_COST_HOLDERS = ("limit", "on_complete", "on_dead")
 _WIRE_NAMES = {
     "run_at": "runAt", "max_attempts": "maxAttempts", "expires_in": "expiresIn", "on_complete": "onComplete",
     "on_dead": "onDead",
@@ -102,7 +110,14 @@ def check_options(options: Mapping[str, Any], known: type = Options) -> None:
     names = known.__annotations__.keys()
     for name in options.keys() - names:
         raise TypeError(f"'{name}' is not an option here; there are {', '.join(names)}")
-    members_of(options)
+    members_of(_without_cost_functions(options))
+
+
+def _without_cost_functions(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {
+        name: _without_cost_functions(value) if name in _COST_HOLDERS and isinstance(value, Mapping) else value
+        for name, value in options.items() if not (name == "cost" and callable(value))
+    }
 
 
 def members_of(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -148,6 +163,17 @@ def _key_of(key: object) -> str:
     return str(key)
 
 
+def whole_cost_of(cost: object) -> int:
+    """Rounds an estimate up, as a node takes whole numbers."""
+    if callable(cost):
+        raise TypeError("expected a number; only the declaration of a job takes a function")
+    if isinstance(cost, bool) or not isinstance(cost, numbers.Real):
+        raise TypeError(f"expected a number, got {type(cost).__name__}")
+    if not 0 <= float(cost) < math.inf:
+        raise ValueError(f"expected a number from 0, got {cost}")
+    return math.ceil(float(cost))
+
+
 def _tags_of(tags: Sequence[str]) -> list[str]:
     if isinstance(tags, str):
         raise TypeError("expected a list, got text")
@@ -164,6 +190,7 @@ _FORMS: dict[str, Callable[[Any], Any]] = {
     "unique": _unique_of,
     "tags": _tags_of,
     "key": str,
+    "cost": whole_cost_of,
     "replace": _key_of,
     "sequence": _sequence_of,
     "payload": encode_plain,

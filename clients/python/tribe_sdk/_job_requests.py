@@ -31,6 +31,8 @@ class JobFilter(TypedDict, total=False):
     tag: str | None
     sequence: str | None
     """With `queue`: the unfinished jobs of this sequence in their order, and a dead one that blocks it."""
+    key: str | None
+    """With `queue`, and no `sequence`: the jobs with this limit key, running ones first."""
     parent: str | None
     """The id of a job. Its direct children match, and its follow-ups do not."""
 

@@ -270,7 +270,7 @@ def job(
     - `also_in_other_queues` stores the schedule even if a job of this name has one in another queue.
 
     Keys and tags may name the function's parameters, as in `unique="tour:{id}"`. Other braces raise ValueError,
-    unless they are doubled.
+    unless they are doubled. The `cost` of a `limit` may be a function of some of those parameters.
     """
     check_options(options)
     seconds = None if timeout is None else seconds_of(timeout)

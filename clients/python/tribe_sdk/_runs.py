@@ -66,6 +66,7 @@ step_checks: list[Callable[[str], None]] = []
 work_watches: list[Callable[["Run", str], contextlib.AbstractContextManager[None]]] = []
 """Each surrounds the work of a step, whose label it gets, and may discard the job before that step is saved."""
 current_run: contextvars.ContextVar["Run"] = contextvars.ContextVar("tribe.run")
+_running: set["Run"] = set()
 
 
 def current_job() -> "Run":
@@ -77,6 +78,12 @@ def current_job() -> "Run":
         return current_run.get()
     except LookupError:
         raise LookupError("No job is running here. In a test, call the handler with tribe_sdk.testing.run") from None
+
+
+def calling_runs() -> list["Run"]:
+    """The runs that the caller may be working for. A thread that a handler starts may lack its context."""
+    run = current_run.get(None)
+    return [run] if run in _running else list(_running)
 
 
 class LogFilter(logging.Filter):
@@ -100,14 +107,18 @@ def time_limit_of(leased: Mapping[str, Any], handler_limit: float | None) -> flo
     return min(job_limit, handler_limit or job_limit)
 
 
-def _release_for_breaker(error: BaseException) -> Ending:
-    """A job that meets several open breakers waits for the one that stays open longest."""
+def _release_for_breaker(error: BaseException, refunds: bool) -> Ending:
+    """A job that meets several open breakers waits for the one that stays open longest.
+
+    With `refunds`, its start counts against no rate.
+    """
     refusal = max(refusals_of(error), key=lambda each: each.retry_after or 0)
     seconds = min(max(refusal.retry_after or 0, BREAKER_WAIT_MIN), BREAKER_WAIT_MAX / BREAKER_JITTER)
     return {
         "outcome": "release",
         "retryIn": span_text(seconds * random.SystemRandom().uniform(1, BREAKER_JITTER)),
         "reason": f"the breaker {refusal.name} is open" if refusal.name else "a breaker is open",
+        **({"refund": True} if refunds else {}),
     }
 
 
@@ -181,6 +192,8 @@ class Run:
         self.is_in_handler = False
         self.is_worker_ending = False
         self.was_interrupted = False
+        self.guarded_calls = 0
+        """Its calls through breakers, apart from the refused ones."""
         self._supervision = supervision
         self._reports = ProgressReports(leased, self._handle_lease_end)
         self._refusal: BaseException | None = None
@@ -204,6 +217,7 @@ class Run:
     async def perform(self, io: IO) -> Ending:
         """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
         entered = current_run.set(self)
+        _running.add(self)
         with job_scope(self.leased), process_span(self.leased) as span:
             try:
                 async with contextlib.AsyncExitStack() as stack:
@@ -216,6 +230,7 @@ class Run:
                     self.ending = {"outcome": "complete", **self._kept_result(value)}
             except BaseException as error:  # noqa: BLE001 (also sys.exit, and a stray CancelledError)
                 self.fail(error)
+            _running.discard(self)
             if self.error is not None and not self._is_expected(self.error):
                 span.note_failure(self.error)
                 # Only here does a time-out have the run's scope, and the place at which the handler hung.
@@ -241,7 +256,8 @@ class Run:
                     self.ending |= pause
                 return
         if self.job.waits_for_breakers and is_breaker_open(error) and not is_final and not retry:
-            self.ending = _release_for_breaker(error)
+            has_worked = self.guarded_calls > 0 or self.step_state.has_saved
+            self.ending = _release_for_breaker(error, "refund" in self.leased.get("accepts", ()) and not has_worked)
             self._refusal = error
             return
 

@@ -109,6 +109,11 @@ def _check_combination(job: Mapping[str, Any]) -> None:
         _expect(first not in job or second not in job, f"{first} or {second}, not both")
 
 
+def _check_limit(limit: Mapping[str, Any]) -> None:
+    _expect("concurrency" in limit or "rate" in limit, "concurrency, rate or both")
+    _expect("rate" not in limit or limit.get("cost", 1) <= limit["rate"]["count"], "a cost of at most the rate's count")
+
+
 def _check_window(unique: Mapping[str, Any]) -> None:
     _expect(("window" in unique) == (unique["until"] == "window"), "the window as the value of 'until'")
 
@@ -137,8 +142,8 @@ _SHARED_CHECKS: dict[str, _Check] = {
         rule=_check_window),
     "limit": _group(
         {"key": _check_name, "concurrency": _integer(1, 10_000),
-         "rate": _group({"count": _integer(1, 10**9), "per": _PAUSE}, "count", "per")},
-        "key", rule=lambda limit: _expect(len(limit) > 1, "concurrency, rate or both")),
+         "rate": _group({"count": _integer(1, 10**9), "per": _PAUSE}, "count", "per"), "cost": _integer(0, 10**9)},
+        "key", rule=_check_limit),
 }
 """For a job and its follow-ups."""
 _check_job = _group({
