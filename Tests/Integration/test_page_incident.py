@@ -96,8 +96,8 @@ def test_the_chart_of_a_queue_shows_its_retrying_jobs(browser, node, client):
     fail_jobs(client, "mail", 3, error=ERROR, retryIn="1h")
     page = open_page(browser, node.port, "queue/mail")
     click(page, "Show tables")
-    wait_for_text(page, "Timereadyretrying", "table.figures")
-    page.wait(f"{rows('Ready and retrying jobs')}.some((row) => row.cells[2].textContent === '3')", "they are shown")
+    wait_for_text(page, "Timereadyheldretrying", "table.figures")
+    page.wait(f"{rows('Waiting jobs')}.some((row) => row.cells[3].textContent === '3')", "they are shown")
 
 
 def choose(page: Page, value: str) -> None:

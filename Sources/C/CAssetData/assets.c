@@ -121,6 +121,9 @@ static const uint8_t views_outbox_js[] = {
 static const uint8_t views_waits_js[] = {
 #embed "../../Node/Dashboard/views/waits.js"
 };
+static const uint8_t views_keys_js[] = {
+#embed "../../Node/Dashboard/views/keys.js"
+};
 static const uint8_t timeline_css[] = {
 #embed "../../Node/Dashboard/timeline.css"
 };
@@ -179,6 +182,7 @@ static const tribe_asset assets[] = {
     ASSET("page/views/enqueue.js", views_enqueue_js),
     ASSET("page/views/outbox.js", views_outbox_js),
     ASSET("page/views/waits.js", views_waits_js),
+    ASSET("page/views/keys.js", views_keys_js),
     ASSET("page/timeline.css", timeline_css),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),

@@ -31,8 +31,9 @@ const placesByCheck = {
   firing: views.alerts
 }
 
-/** The rules that lead to their queue's page, which has its errors, its sequences and its push target. */
+/** The rules that lead to their queue's page, which has its errors, its keys, its sequences and its push target. */
 const adviceByQueueRule = new Map([
+  ['jobs-late', 'View queue'],
   ['jobs-failing', 'View errors'],
   ['push-failing', 'View errors'],
   ['sequence-stuck', 'View sequences']
@@ -67,6 +68,10 @@ export const toneOf = (...checks) =>
   live.now?.health.issues.some(({ check, severity }) => checks.includes(check) && severity !== 'warning')
     ? 'bad'
     : 'warn'
+
+/** Whether a queue has late jobs, which may be the held jobs of a key that stands still. @param {string} queue */
+export const isLate = (queue) =>
+  Boolean(live.now?.health.issues.some(({ rule, subject }) => rule === 'jobs-late' && subject === queue))
 
 /** The node's refusal of a token without the role read. Such a token gets no live figures. */
 export const readRefusal = () => (live.status?.problem?.code === 'forbidden' ? live.status.problem : null)

@@ -9,7 +9,7 @@ import { plural } from '../format.js'
 /** The first pattern that fits a key describes it. Values that were too long to keep are missing. */
 const kinds = [
   [/^queues\/(.+)\/schedules\/(.+)$/s, (change, queue, id) => `Schedule ${id} of queue ${queue} ${ofSchedule(change)}`],
-  [/^queues\/(.+)$/s, (change, queue) => `Queue ${queue} ${ofQueue(change.value ?? {})}`],
+  [/^queues\/(.+)$/s, ({ value }, name) => (value?.key ? ofKey(value, name) : `Queue ${name} ${ofQueue(value ?? {})}`)],
   [/^jobs\/(.+)$/s, (change, id) => ['Job ', h.a({ href: `#/jobs/${segment(id)}` }, id), ` ${ofJob(change)}`]],
   [/^nodes\/(.+)$/s, ({ value }, id) => `Node ${id} ${value?.draining ? 'drained' : 'undrained'}`],
   [/^tokens\/(.+)$/s, ({ action }, name) => `Token ${name} ${action === 'deleted' ? 'revoked' : 'added'}`],
@@ -55,6 +55,21 @@ const settingWords = {
   ordered: (isOrdered) => (isOrdered ? 'ordered' : 'not ordered'),
   breaker: (name) => (name ? `waits for the breaker ${name}` : 'no breaker'),
   push: (push) => (push ? `pushed to ${push.origin}` : 'not pushed')
+}
+
+/**
+ * @param {Record<string, any>} value The override of a limit key after the change.
+ * @param {string} queue
+ */
+function ofKey(value, queue) {
+  const { key, changed, paused, concurrency, rate } = value
+  const subject = `Key ${key} of queue ${queue}`
+  if (changed.length === 3 && !(paused || concurrency || rate)) return `${subject} reset`
+
+  const pause = paused ? 'paused' : 'resumed'
+  if (changed.join() === 'paused') return `${subject} ${pause}`
+  const number = (name) => (value[name] ? settingWords[name](value[name]) : `the jobs' own ${name}`)
+  return `${subject} changed: ${changed.map((name) => (name === 'paused' ? pause : number(name))).join(', ')}`
 }
 
 /** @param {Record<string, any>} value */

@@ -12,7 +12,7 @@ import { selection, selectionColumn, sweeps } from './sweeps.js'
 import { waitOf } from './waits.js'
 
 /**
- * @typedef {'queue' | 'state' | 'type' | 'tag' | 'parent' | 'sequence' | 'since' | 'search'} FilterName
+ * @typedef {'queue' | 'state' | 'type' | 'tag' | 'parent' | 'sequence' | 'key' | 'since' | 'search'} FilterName
  * @typedef {Partial<Record<FilterName, string>>} Filter
  */
 
@@ -45,8 +45,8 @@ let trail = []
  * @param {Filter} here
  * @returns {boolean} Whether the list is new.
  */
-export function startList({ queue, state, type, tag, parent, sequence, since, search }) {
-  const asked = { queue, state, type, tag, parent, sequence, since, search }
+export function startList({ queue, state, type, tag, parent, sequence, key, since, search }) {
+  const asked = { queue, state, type, tag, parent, sequence, key, since, search }
   if (list && JSON.stringify(asked) === JSON.stringify(filter)) return false
 
   from = since ? new Date(Date.now() - since * 1000).toISOString() : null
@@ -124,6 +124,7 @@ export function finder(queues) {
     form(queues),
     filter.parent && parentLine(),
     filter.sequence && sequenceLine(),
+    filter.key && keyLine(),
     trouble,
     rows.length > 0
       ? [
@@ -160,7 +161,7 @@ const stateChoices = [
 function startCounting() {
   matches?.stop()
   matches = null
-  if (!['type', 'tag', 'parent', 'sequence', 'since', 'search'].some((name) => filter[name])) return
+  if (!['type', 'tag', 'parent', 'sequence', 'key', 'since', 'search'].some((name) => filter[name])) return
 
   const load = async (signal) => {
     const { items, next, missing, requests } = await loadJobs({ ...wanted(), state: null }, null, matchesMax, signal)
@@ -226,12 +227,12 @@ function form(queues) {
       new FormData(event.currentTarget.form ?? event.currentTarget)
     )
     const type = text.trim()
-    // A sequence belongs to its queue.
-    const sequence = queue === filter.queue ? filter.sequence : null
+    // A sequence or a limit key belongs to its queue.
+    const { sequence, key } = queue === filter.queue ? filter : {}
     const former = location.hash
     location.hash = idPattern.test(type)
       ? address(type)
-      : address(null, { type, search: search.trim(), queue, tag: tag.trim(), sequence, since })
+      : address(null, { type, search: search.trim(), queue, tag: tag.trim(), sequence, key, since })
     if (event.type === 'submit' && location.hash === former) reloadList()
   }
   const input = (name, label, more) => field({ name, label, value: filter[name] ?? '', onchange: change, ...more })
@@ -262,6 +263,14 @@ const sequenceLine = () =>
     { class: 'narrowed', key: 'sequence' },
     h.span('Only the sequence ', h.code(filter.sequence), ': its remaining jobs, in order.'),
     h.a({ href: address(null, { sequence: null }) }, 'Show other jobs too')
+  )
+
+const keyLine = () =>
+  h.p(
+    { class: 'narrowed', key: 'key' },
+    h.span('Only the limit key ', h.code(filter.key), ', running jobs first.'),
+    h.a({ href: `#/queue/${segment(filter.queue)}${query({ search: filter.key })}` }, 'Show its limits'),
+    h.a({ href: address(null, { key: null }) }, 'Show other jobs too')
   )
 
 // MARK: List

@@ -8,6 +8,7 @@ import { valueOf } from '../value.js'
 import { attemptList, isFailure } from './attempts.js'
 import { canEditPayload, canEditStep, editPayload, editStep } from './edit.js'
 import { canCopy, enqueueCopy } from './enqueue.js'
+import { jobsAddress, keyNotice, loadKeyOf } from './keys.js'
 import { awaited, pageOfRows, rerunText, stepList, stepsToRerun, workflowOf } from './steps.js'
 import { attemptTimeline, stepTimeline } from './timeline.js'
 import { firstJobLink, ownAttemptText, timeUntil, waitOf } from './waits.js'
@@ -58,7 +59,8 @@ export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${quer
 
 /**
  * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. While it waits for its turn, `first`
- * is the job that it waits behind, if that can be read. `source` and `stepsSource` are the node's responses as text.
+ * is the job that it waits behind, if that can be read. While it waits for its limit, `limitKey` has that key's
+ * figures. `source` and `stepsSource` are the node's responses as text.
  * @param {string} id
  * @param {?object} former The previous result. Steps can take 1 MiB, and only an edit changes those of a finished job.
  * @param {AbortSignal} signal
@@ -68,6 +70,7 @@ export async function loadJob(id, former, signal) {
   const source = await getText(path, signal)
   const job = { ...parseExact(source), source }
   if (job.behind) job.first = await loadFirst(job, signal)
+  else job.limitKey = await loadKeyOf(job, signal)
   const isUnchanged = job.finishedAt && job.finishedAt === former?.finishedAt && job.edits === former.edits
   if (isUnchanged && !former.stepsProblem) return { ...job, steps: former.steps, stepsSource: former.stepsSource }
 
@@ -137,7 +140,7 @@ function failedStep({ state: now, attempts }, workflow) {
 }
 
 function facts(job, hasSteps) {
-  const { id, queue, priority, enqueuedAt, startBy, expired, oneAtATime, sequence, tags, trace } = job
+  const { id, queue, priority, enqueuedAt, startBy, expired, oneAtATime, sequence, limit, tags, trace } = job
   const worker = hasSteps && job.attempts.at(-1)?.worker
   const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
   const traceId = traceIdOf(trace)
@@ -146,6 +149,8 @@ function facts(job, hasSteps) {
     fact('Id', h.code(id)),
     fact('Queue', h.a({ href: `#/queue/${segment(queue)}` }, queue)),
     sequence && fact('Sequence', sequenceLink(queue, sequence.key)),
+    limit && fact('Limit key', h.a({ href: jobsAddress(queue, limit.key) }, limit.key)),
+    limit?.cost !== undefined && fact('Cost', exact(limit.cost)),
     fact('Priority', priority),
     attemptFact(job, hasSteps),
     worker && fact(job.state === 'leased' ? 'Worker' : 'Last worker', worker),
@@ -388,6 +393,7 @@ async function loadFirst({ queue, sequence, behind }, signal) {
 function waitNotice(job) {
   const note = (tone, ...text) => h.p({ class: `notice ${tone}`, key: 'notice' }, shape(tone), h.span(text))
   if (isBlocking(job)) return note('bad', 'This job blocks its sequence. Retry or cancel it to let the rest go on.')
+  if (job.limitKey) return keyNotice(job.queue, job.limitKey)
   if (!job.behind) return ['release', 'limit'].includes(job.waitsFor?.kind) && note('idle', waitOf(job))
   if (job.behind === job.id) return note('idle', ownAttemptText)
 

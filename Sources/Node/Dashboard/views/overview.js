@@ -6,7 +6,7 @@ import { bytes, count, exact, milliseconds, percent, plural, span } from '../for
 import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, problem, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
-import { concernsOf, needsAttention, readRefusal, remedyOf, textOf } from '../trouble.js'
+import { concernsOf, isLate, needsAttention, readRefusal, remedyOf, textOf } from '../trouble.js'
 import { errorList, loadErrors } from './errors.js'
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
@@ -149,8 +149,8 @@ function charts({ metrics, queues, queuesComplete, cache }, shown) {
     },
     {
       title: 'Ready jobs',
-      ...ofJobs(count(sum('ready')), `${count(sum('leased'))} leased`),
-      lines: [one('ready', 'jobsReady')],
+      ...ofJobs(count(sum('ready')), `${count(sum('held'))} held, ${count(sum('leased'))} leased`),
+      lines: [one('ready', 'jobsReady'), one('held', 'jobsHeld', 'warn')],
       format: count,
       top: 10
     },
@@ -288,9 +288,10 @@ function breakers(now) {
 const lateSeconds = 900
 
 function queues({ queues, queuesComplete }) {
-  const weight = (queue) => queue.oldestSeconds * 1e6 + queue.deadRecently * 1e3 + queue.ready + queue.retrying
+  const weight = ({ oldestSeconds, deadRecently, ready, held, retrying }) =>
+    oldestSeconds * 1e6 + deadRecently * 1e3 + ready + held + retrying
   // Jobs that retry are not ready, so by its weight alone a failing queue would look idle.
-  const needsLook = (queue) => queue.retrying > 0 || queue.oldestSeconds > lateSeconds
+  const needsLook = (queue) => queue.retrying > 0 || queue.oldestSeconds > lateSeconds || isLate(queue.name)
   const busiest = [...queues].sort((a, b) => needsLook(b) - needsLook(a) || weight(b) - weight(a)).slice(0, 6)
   const jobsIn = (wanted) => (queue) =>
     queue[wanted] > 0
@@ -310,6 +311,7 @@ function queues({ queues, queuesComplete }) {
               cell: (queue) => h.a({ href: `#/queue/${encodeURIComponent(queue.name)}` }, queue.name)
             },
             { name: 'Ready', number: true, cell: (queue) => count(queue.ready) },
+            busiest.some(({ held }) => held > 0) && { name: 'Held', number: true, cell: jobsIn('held') },
             {
               name: 'Oldest',
               number: true,
@@ -322,7 +324,7 @@ function queues({ queues, queuesComplete }) {
             },
             { name: 'Retrying', number: true, cell: jobsIn('retrying') },
             { name: 'Dead', number: true, cell: jobsIn('dead') }
-          ],
+          ].filter(Boolean),
           busiest,
           (queue) => queue.name
         )

@@ -1,4 +1,4 @@
-// The page of one queue: its jobs over time, their errors, its sequences, its limits and its push target.
+// The page of one queue: its jobs over time, their errors, its keys and sequences, its limits and its push target.
 
 import { h } from '../dom.js'
 import { get, post, query, request, segment } from '../api.js'
@@ -7,6 +7,7 @@ import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
 import { fact, isBlocking, jobStates, lastErrorOf, sequenceLink, stateOfJob } from './job.js'
+import { hasKeys, keyTable, startKeys, stopKeys } from './keys.js'
 import { queueActions, queueState, unservedTypes, watchUnserved } from './queues.js'
 import { unservedCard } from './workers.js'
 
@@ -29,6 +30,8 @@ let shown = null
 let failing = null
 /** The types of ready jobs that no worker asks for. @type {?Resource} */
 let unserved = null
+/** The name of the queue that is shown. @type {?string} */
+let opened = null
 
 export const queue = {
   title: 'Queue',
@@ -37,7 +40,7 @@ export const queue = {
     adopt(here)
     return stop
   },
-  moved: adopt,
+  moved: (here) => (here.item === opened ? startKeys(here) : adopt(here)),
   draw: ({ item }) => [
     h.h1(h.a({ href: '#/jobs?tab=queues' }, 'Queues'), ' / ', item),
     // Counts from before an outage would pass for current ones.
@@ -46,6 +49,7 @@ export const queue = {
         ? [
             unservedList(shown.data),
             summary(shown.data),
+            keyTable(() => shown.refresh()),
             sequenceTable(shown.data),
             failures(shown.data),
             h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
@@ -55,8 +59,11 @@ export const queue = {
 }
 
 /** @param {{ item: ?string }} here */
-function adopt({ item }) {
+function adopt(here) {
+  const { item } = here
   stop()
+  opened = item
+  startKeys(here)
   shown = new Resource((signal) => loadWithSequences(item, signal), 3_000)
   failing = new Resource((signal) => loadFailing(item, signal), 10_000)
   unserved = watchUnserved(() => [item ?? ''])
@@ -66,6 +73,7 @@ function stop() {
   shown?.stop()
   failing?.stop()
   unserved?.stop()
+  stopKeys()
 }
 
 /** @param {Queue} found */
@@ -89,7 +97,7 @@ function summary(found) {
       )
     ),
     h.dl({ class: 'facts counts' }, Object.entries(jobStates).map(amount)),
-    h.div({ class: 'caption' }, h.small('Ready and retrying jobs, last hour'), tableSwitch()),
+    h.div({ class: 'caption' }, h.small('Waiting jobs, last hour'), tableSwitch()),
     chart(name)
   )
 }
@@ -200,9 +208,10 @@ function chart(name) {
   if (ready.every((value) => value == null)) return empty('No history yet. It is kept for up to 25 queues.')
   const lines = [
     { name: 'ready', values: ready },
+    { name: 'held', values: line(`held:${name}`), tone: 'warn' },
     { name: 'retrying', values: line(`retrying:${name}`), tone: 'bad' }
   ]
-  return plot({ title: 'Ready and retrying jobs', times: live.hour.times, lines, format: count, top: 10 })
+  return plot({ title: 'Waiting jobs', times: live.hour.times, lines, format: count, top: 10 })
 }
 
 /**
@@ -334,13 +343,14 @@ function failures({ name, counts }) {
 /** @param {Queue} found */
 function limits(found) {
   const { concurrency, rate, ordered, breaker } = found
+  const none = hasKeys() ? 'Only per key' : 'No limit'
   return section(
     'Limits',
     { actions: button('Change limits…', () => changeLimits(found)) },
     h.dl(
       { class: 'facts' },
-      fact('Jobs at once', concurrency ? exact(concurrency) : 'No limit'),
-      fact('Rate', rate ? `${exact(rate.count)} per ${rate.per}` : 'No limit'),
+      fact('Jobs at once', concurrency ? exact(concurrency) : none),
+      fact('Rate', rate ? `${exact(rate.count)} per ${rate.per}` : none),
       fact('Ordered', ordered ? 'Yes' : 'No'),
       fact('Breaker', breaker ? h.a({ href: '#/breakers' }, breaker) : 'None')
     )

@@ -5,6 +5,7 @@ import { get, post, query, segment } from '../api.js'
 import { count, exact, plural, span } from '../format.js'
 import { live, line, perMinute, Resource } from '../live.js'
 import { attempt, button, empty, section, state, table } from '../parts.js'
+import { isLate } from '../trouble.js'
 import { jobStates } from './job.js'
 import { gaps, itemsOf, rulesOf } from './schedules.js'
 
@@ -118,6 +119,7 @@ function conditionOf(queue) {
   if (figures.deadRecently > 0) return ['bad', 'Jobs dying']
   if (unservedTypes(queue).length > 0) return ['bad', 'Lacks a worker']
   if (queue.counts.ready > 0 && figures.oldestSeconds > 300) return ['warn', `${span(figures.oldestSeconds)} behind`]
+  if (isLate(queue.name)) return ['warn', 'Jobs late']
   if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return ['warn', 'Jobs failing']
   return queue.counts.dead > 0 ? ['warn', 'Dead jobs'] : ['good', 'OK']
 }

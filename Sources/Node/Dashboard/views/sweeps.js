@@ -146,11 +146,12 @@ export function sweeps(rows, filter, changed) {
   }
   const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits({ state: filter.state })) : []
   if (fitting.length === 0) return line('Select jobs to retry or cancel them.')
-  const { type, queue, tag, parent, sequence, search } = filter
+  const { type, queue, tag, parent, sequence, key, search } = filter
   const parts = Object.entries({
     'of type': type,
     in: queue,
     'of the sequence': sequence,
+    'with the limit key': key,
     tagged: tag,
     'spawned by': parent,
     containing: search
