@@ -123,8 +123,12 @@ BOARD = {
             ("{{queue}}", "sum by (queue) (rate(tribe_cache_evictions_total[$__rate_interval]))"),)),
     ],
     "Jobs and breakers": [
-        Panel("Jobs that wait", "short", (("{{queue}}", 'sum by (queue) (tribe_jobs{state="ready"})'),)),
-        Panel("Age of the oldest", "s", (("{{queue}}", "max by (queue) (tribe_jobs_oldest_ready_seconds)"),)),
+        Panel("Jobs that wait", "short", (
+            ("{{queue}}", 'sum by (queue) (tribe_jobs{state="ready"})'),
+            ("{{queue}}: held", 'sum by (queue) (tribe_jobs{state="held"}) > 0'))),
+        Panel("Age of the oldest", "s", (
+            ("{{queue}}", "max by (queue) (tribe_jobs_oldest_ready_seconds)"),
+            ("{{queue}}: a key stands still", "max by (queue) (tribe_jobs_stalled_key_seconds) > 0"))),
         # A queue's counter moves with its leader, so a node that leads it again would add the jobs of its absence.
         # Each node's `(others)` stands for different queues, so those are summed.
         Panel("Jobs done", "ops", (
