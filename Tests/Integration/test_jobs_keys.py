@@ -112,7 +112,7 @@ def test_a_key_that_stands_still_raises_an_alert_that_names_it_until_it_is_pause
         assert send(node, "PUT", "/api/admin/alerts/rules/jobs-late", {"threshold": 1, "endsAt": 0.5}).status < 300
         fill(client, "docs", "globex", 3)
         assert len(lease(client, "docs", max=9, lease="10m")) == 2
-        wait_until(lambda: "the key globex stands still" in tribe(node, "alerts", "--json").stdout, "the alert", 40, 0.5)
+        wait_until(lambda: "the key globex stands still" in tribe(node, "alerts", "--json").stdout, "an alert", 40, 0.5)
         send(node, "PUT", route("docs", "globex"), {"paused": True})
         assert 'tribe_jobs_stalled_key_seconds{queue="docs"} 0' in client.request("GET", "/metrics").body.decode()
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import JobEngine
 
-/// job rules: costs, refunds
+/// What starts spend of a key's rate (job rules: costs, refunds).
 struct KeyCostTests {
     private let jobs: UpgradedMachine
     /// A start counts for its period and up to a 32nd more.

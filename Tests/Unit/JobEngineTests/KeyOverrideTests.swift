@@ -5,7 +5,7 @@ import Testing
 
 @testable import JobEngine
 
-/// job rule: overrides
+/// An operator's numbers and pauses (job rule: overrides).
 struct KeyOverrideTests {
     private let jobs: UpgradedMachine
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import JobEngine
 
-/// job rule: places
+/// The order within one key (job rule: places).
 struct KeyPlaceTests {
     private let jobs: UpgradedMachine
     private let backlog: [JobID]

@@ -82,6 +82,11 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations: {summary: "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"}
+      - alert: TribeKeyStandsStill
+        expr: "max by (queue) (tribe_jobs_stalled_key_seconds) > 900"
+        for: 0s
+        labels: {severity: warning}
+        annotations: {summary: "A limit key of {{ $labels.queue }} has started no job for {{ $value | humanizeDuration }}"}
       - alert: TribeJobsWithoutWorkers
         expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0 unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_waits_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0 unless max by (queue) (tribe_jobs_paused) > 0"
         for: 10m

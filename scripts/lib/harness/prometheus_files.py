@@ -74,6 +74,8 @@ ALERTS = [
           "critical", "Pushes or schedules stand still: tribe status says why"),
     Alert("TribeJobsLate", "max by (queue) (tribe_jobs_oldest_ready_seconds) > 900" + NOT_PAUSED, "0s",
           "warning", "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"),
+    Alert("TribeKeyStandsStill", "max by (queue) (tribe_jobs_stalled_key_seconds) > 900", "0s",
+          "warning", "A limit key of {{ $labels.queue }} has started no job for {{ $value | humanizeDuration }}"),
     Alert("TribeJobsWithoutWorkers",
           'sum by (queue) (tribe_jobs{state="ready"}) > 0 unless sum by (queue) (tribe_jobs{state="leased"}) > 0'
           " unless sum by (queue) (tribe_jobs_waiting_workers) > 0"

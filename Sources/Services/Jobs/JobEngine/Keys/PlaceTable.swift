@@ -3,9 +3,9 @@ import Reactor
 
 /// The places, waits and costs of jobs that have a key, since version 13. They are columns of `keyed`.
 ///
-/// A job's *place* is the time when it first fell due (job rule: places). While it is held or ready, its rank in `keyed`
-/// is its priority and its place, so one index orders a key's admissions and its leases. `since` is when a held job
-/// fell due this time, or when a ready one was admitted.
+/// A job's *place* is the time when it first fell due (job rule: places). While it is held or ready, its rank in
+/// `keyed` is its priority and its place, so one index orders a key's admissions and its leases. `since` is when a held
+/// job fell due this time, or when a ready one was admitted.
 final class PlaceTable {
     private let insertJob: Statement
     private let updateJob: Statement

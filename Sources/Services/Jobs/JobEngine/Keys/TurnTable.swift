@@ -43,8 +43,8 @@ final class TurnTable {
         JobRank.level(of: rank) << entryBits | min(entry, 1 << entryBits - 1)
     }
 
-    /// The first turn after this one whose job may have been admitted earlier: that of the next priority, or any if this
-    /// is a first turn, which tells no entry. Nil after the lowest priority.
+    /// The first turn after this one whose job may have been admitted earlier: that of the next priority, or any if
+    /// this is a first turn, which tells no entry. Nil after the lowest priority.
     static func nextWorthReading(after turn: UInt64) -> UInt64? {
         let level = turn >> entryBits
         if turn == level << entryBits, level <= JobLimits.priorityMax { return turn + 1 }

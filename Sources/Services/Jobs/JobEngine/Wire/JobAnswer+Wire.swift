@@ -99,11 +99,7 @@ extension JobAnswer {
         case .refused(let refusal):
             writer.append(Kind.refused.rawValue)
             writer.append(refusal.rawValue)
-        case .filePart(let part):
-            writer.append(Kind.filePart.rawValue)
-            writer.append(part.size)
-            for count in [part.queues] + part.counts { writer.append(count: count) }
-            writer.append(data: part.bytes)
+        case .filePart(let part): Self.write(part, to: &writer)
         case .schedules(let schedules): Self.write(schedules, to: &writer)
         case .timings(let timings):
             writer.append(Kind.timings.rawValue)
@@ -137,6 +133,13 @@ extension JobAnswer {
             writer.append(Kind.fence.rawValue)
             writer.append(id.rawValue)
         }
+    }
+
+    private static func write(_ part: JobFilePart, to writer: inout WireWriter) {
+        writer.append(Kind.filePart.rawValue)
+        writer.append(part.size)
+        for count in [part.queues] + part.counts { writer.append(count: count) }
+        writer.append(data: part.bytes)
     }
 
     private static func write(_ jobs: [LeasedJob], to writer: inout WireWriter) {
