@@ -54,7 +54,8 @@ def test_a_result_is_replaced_and_the_audit_list_has_no_value(node, client, queu
 @pytest.mark.parametrize("body, status", [
     ({}, 422), ({"result": 1}, 422), ({"payload": 1, "step": "charge"}, 422), ({"payload": 1, "type": "other"}, 422),
     ({"step": "charge", "reslut": 1}, 422), ({"step": "cancelled", "result": 1}, 422), ({"step": "typo"}, 404),
-    ({"step": "charge", "result": "x" * (64 << 10)}, 422), ({"payload": "x" * (1 << 20)}, 413)], ids=range(9))
+    ({"step": "charge", "result": "x" * (1 << 20)}, 422), ({"payload": "x" * (1 << 20)}, 413),
+    ({"payload": 1, "if": None}, 422)], ids=range(10))
 def test_a_bad_edit_changes_nothing(node, client, queue, body, status):
     booking = waiting_booking(client, queue)
     before = look(client, booking), steps(node, booking)
@@ -111,7 +112,7 @@ def test_a_refused_job_is_named_and_the_others_are_edited(node, client, queue):
     ids = [enqueue(client, queue, payload=n) for n in range(3)]
     lease(client, queue)
     done = tribe(node, "jobs", "edit", "-", text="".join(json.dumps({"id": id, "payload": 9}) + "\n" for id in ids))
-    assert done.returncode == 1 and f"(job {ids[0]})" in done.stderr and len(done.stdout.splitlines()) == 2
+    assert done.returncode == 1 and f"(job {ids[0]})" in done.stderr and len(done.stdout.splitlines()) == 3
     assert [look(client, id)["payload"] for id in ids] == [0, 9, 9]
 
 

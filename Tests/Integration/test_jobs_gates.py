@@ -177,4 +177,4 @@ def test_a_schedule_and_a_key_that_are_busy_across_the_finish_do_not_overlap(cou
             assert again["id"] == job["id"] and settle(client, again).status == 200
             assert leased_ids(client, queue) == [after]
         assert node.stop() == 0
-        assert versions_of_tables(node) == {12}, "the previous release refuses every file"
+        assert versions_of_tables(node) == {13}, "the previous release refuses every file"

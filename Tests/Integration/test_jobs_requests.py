@@ -29,7 +29,7 @@ def pointers(problem: dict) -> list[str]:
     ("/v1/lease", {"queues": []}, ["/queues"]),
     ("/v1/jobs/settle", {"settlements": [{"outcome": "complete", "retryIn": "1s"}]},
      ["/settlements/0/id", "/settlements/0/token", "/settlements/0/retryIn"]),
-    (f"/v1/jobs/{ID}/complete", {"result": "x" * 70_000}, ["/token", "/result"]),
+    (f"/v1/jobs/{ID}/complete", {"result": "x" * (1 << 20)}, ["/token", "/result"]),
     (f"/v1/jobs/{ID}/fail", {"token": ID, "error": {"type": "a"}}, ["/error/type"]),
     (f"/v1/jobs/{ID}/extend", {"token": "x", "lease": "0s"}, ["/token", "/lease"]),
     (f"/v1/jobs/{ID}/release", {"token": ID, "result": 1}, ["/result"]),

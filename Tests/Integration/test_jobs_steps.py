@@ -83,7 +83,7 @@ def test_a_wait_for_a_time_span_takes_any_earlier_notification(client):
 
 @pytest.mark.parametrize("word, members", [
     ("step", {}), ("step", {"name": ""}), ("step", {"name": "a\nb"}), ("step", {"name": "a" * 513}),
-    ("step", {"name": "a", "result": "x" * 70_000}), ("step", {"name": "a", "delay": "1s"}), ("wait", {"name": "a"}),
+    ("step", {"name": "a", "result": "x" * 2**20}), ("step", {"name": "a", "delay": "1s"}), ("wait", {"name": "a"}),
     ("wait", {"name": "a", "delay": None}), ("wait", {"name": "a", "runAt": "tomorrow"}), ("notify", {"name": "a"}),
     ("wait", {"name": "a", "delay": "1s", "runAt": "2020-01-01T00:00:00Z"}), ("step", {"name": "a", "on": ["b"]}),
     *(("wait", {"name": "a", "delay": "1s", "on": on})

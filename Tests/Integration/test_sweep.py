@@ -45,11 +45,12 @@ PARAMETERS = {
     "key": "sweep", "queue": "sweep", "name": "sweep", "schedules/id": "sweep", "rules/id": "errors",
     "page/file": "main.js", "views/file": "jobs.js", "code": "no_such_route", "cron": "0 3 * * *", "series": "requests",
     "database": 0, "plain": "", "verbose": "", "majority": "",
+    "endedAfter": "2020-01-01T00:00:00Z", "endedBefore": "2020-01-01T00:00:00Z",
 }
 # The parameters of the query without which a route refuses, though the document calls them optional.
 NEEDED = {"/v1/schedules/next": ["cron"], "/v1/metrics/history": ["series"], "/v1/listen": ["grant"]}
 # A value of a parameter, and what a query needs beside it.
-COMPANIONS = {("state", "unfinished"): {"tag": "sweep"}}
+COMPANIONS = {("state", "unfinished"): {"tag": "sweep"}, ("key", "sweep"): {"queue": "sweep"}}
 # The node lists neither the routes of QStash nor the streams of Upstash.
 UNLISTED = ["/v2/queues", "/v2/queues/sweep", "/v2/schedules", "/v2/dlq", "/v2/events", "/v2/logs",
             "/v2/flowControl/sweep", "/v2/globalParallelism", "/v2/keys"]
@@ -198,7 +199,8 @@ def create_resources(node) -> dict:
                 ("POST", "/v2/queues", {"queueName": "sweep"})]:
             answer = client.request(method, path, {"Content-Type": "application/json"}, json.dumps(body).encode())
             assert answer.status in (200, 201, 204), answer
-        return PARAMETERS | {"jobs/id": enqueue(client, "sweep"), "grant": grant(node, "sweep")}
+        job = enqueue(client, "sweep", limit={"key": "sweep", "concurrency": 1})
+        return PARAMETERS | {"jobs/id": job, "grant": grant(node, "sweep")}
 
 
 def targets(path: str, operation: dict, known: dict) -> list[str]:

@@ -9,13 +9,14 @@ extension JobsCommand {
             discussion: """
                 The job keeps its id, state and place, and nothing starts. With - for the id, each line of standard \
                 input is an edit: {"id", "payload"}, {"id", "step", "result"} or {"id", "step"}. A line may have \
-                "if", the job's count of edits. The old values are printed as such lines, so they undo the edits.
+                "if", the job's count of edits. Each old value is printed as such a line before its edit is \
+                sent, so the lines undo the edits.
 
                 EXAMPLES
                   tribe jobs edit 019b4c2f8a100003 --payload '{"order":7}'
                   tribe jobs edit 019b4c2f8a100003 --step commission --result 520
                   tribe jobs list --state dead --limit 1000 --json > dead.jsonl
-                  jq -c '{id, payload: (.payload | .vat = 19), if: (.edits // 0)}' \\
+                  jq -c '{id, payload: (.payload | .vat = 19), if: .edits}' \\
                     dead.jsonl | tribe jobs edit - >> undo.jsonl
                   tribe jobs edit - < undo.jsonl
                 """)
@@ -51,29 +52,51 @@ extension JobsCommand {
             try reportingFailures {
                 let edits = id == "-" ? try EditLine.all(in: try JobsCommand.readInput()) : [try editOfOptions()]
                 let client = try options.client()
-                try JobsCommand.forEach(edits.map(\.id)) { index, path in
-                    try Self.send(edits[index], to: path, client)
-                } show: { id, answer in
-                    HostProcess.writeToStandardOutput(try EditLine.undoing(answer.body, of: id) + "\n")
-                }
+                try Self.send(edits, client)
             }
         }
 
-        /// Keeps the lines of several threads apart.
-        private static let output = Mutex(())
+        /// Prints each old value before its edit is sent, so that neither Ctrl-C nor a lost answer loses it.
+        private static func send(_ edits: [EditLine], _ client: NodeClient) throws {
+            let olds = Mutex<[Int: Result<String?, any Error>]>([:])
+            var printed: [String: String] = [:]
+            try JobsCommand.forEach(
+                edits.map(\.id),
+                prepare: { indexes in
+                    let found = indexes.mapOnThreads { try readOld(edits[$0], client) }
+                    olds.withLock { $0 = Dictionary(uniqueKeysWithValues: zip(indexes, found)) }
+                    printed = [:]
+                    for case (let index, .success(let line?)) in zip(indexes, found) {
+                        printed[edits[index].id] = line
+                        HostProcess.writeToStandardOutput(line + "\n")
+                    }
+                },
+                ask: { index, path in
+                    _ = try olds.withLock { $0[index] }?.get()
+                    if let error = HostProcess.outputError {
+                        throw CommandFailure(kind: .negative, message: "the old value could not be written: \(error)")
+                    }
+                    return try send(edits[index], to: path, client)
+                },
+                show: { id, answer in
+                    // The job may have changed since it was read, or the edit has put a forgotten step back.
+                    let line = try EditLine.undoing(answer.body, of: id)
+                    if line != printed[id] { HostProcess.writeToStandardOutput(line + "\n") }
+                })
+        }
 
-        /// Reads the old value first, because the answer that has it may be lost although the edit is made.
+        private static func readOld(_ edit: EditLine, _ client: NodeClient) throws -> String? {
+            let path = JobsCommand.path(of: edit.id) + (edit.step == nil ? "" : "/steps")
+            return try edit.undoing(before: try client.request("GET", path).body)
+        }
+
         private static func send(_ edit: EditLine, to path: String, _ client: NodeClient) throws
             -> HTTPTransfer.Response
         {
-            let before = try client.request("GET", path + (edit.step == nil ? "" : "/steps"))
             do {
                 return try client.send("POST", path + "/edit", edit.body)
             } catch {
                 guard error.isUncertain else { throw error }
-                if let line = try edit.undoing(before: before.body) {
-                    output.withLock { _ in HostProcess.writeToStandardOutput(line + "\n") }
-                }
                 throw CommandFailure(
                     kind: error.kind, message: error.message + "; the edit may have been made", isOutage: error.isOutage
                 )

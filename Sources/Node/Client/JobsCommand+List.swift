@@ -15,35 +15,12 @@ extension JobsCommand {
                   tribe jobs list
                   tribe jobs list --queue mail --state dead --limit 100
                   tribe jobs list --search user@example.com
+                  tribe jobs list --ended-after 14:05 --ended-before 14:40
                   tribe jobs list --state dead --limit 1000 --json | jq -r .id |
                     xargs tribe jobs retry
                 """)
 
-        @Option(help: ArgumentHelp("Only jobs of this queue.", valueName: "name"))
-        var queue: String?
-
-        @Option(
-            help: ArgumentHelp(
-                "Only jobs in this state: scheduled, ready, held, leased, retrying, completed, dead, cancelled; "
-                    + "or, with --tag, unfinished.",
-                valueName: "state"))
-        var state: String?
-
-        @Option(help: ArgumentHelp("Only jobs of this type.", valueName: "name"))
-        var type: String?
-
-        @Option(help: ArgumentHelp("Only jobs with this tag.", valueName: "text"))
-        var tag: String?
-
-        @Option(
-            help: ArgumentHelp("With --queue: the jobs that are still in this sequence, in order.", valueName: "key"))
-        var sequence: String?
-
-        @Option(help: ArgumentHelp("With --queue: the jobs of this limit key, running ones first.", valueName: "key"))
-        var key: String?
-
-        @Option(help: ArgumentHelp("Only jobs with this text in their payload or in an error.", valueName: "text"))
-        var search: String?
+        @OptionGroup var filters: JobFilterOptions
 
         @Option(help: ArgumentHelp("Maximum number of jobs. (default: 20)", valueName: "number"))
         var limit: Int?
@@ -56,14 +33,8 @@ extension JobsCommand {
 
         func run() throws {
             try reportingFailures {
-                let state = state.map(JobText.state(named:))
-                let given = [
-                    ("queue", queue), ("state", state), ("type", type), ("tag", tag), ("sequence", sequence),
-                    ("key", key), ("search", search),
-                ]
-                let filters = given.compactMap { name, value in
-                    value.map { "\(name)=\(NodeClient.percentEncoded($0))" }
-                }
+                let state = filters.stateWord
+                let filters = try filters.parameters()
                 // Without the payload, a pipe into `tribe jobs edit` would overwrite it with what jq makes of null.
                 let words =
                     (state == "dead" || state == "retrying" ? ["lastError"] : []) + (options.json ? ["payload"] : [])

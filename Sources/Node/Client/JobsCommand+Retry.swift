@@ -25,6 +25,9 @@ extension JobsCommand {
         @Flag(help: "Also rerun a completed job, end a wait, or run a job that a newer one has replaced or overtaken.")
         var force = false
 
+        @Flag(help: "Also rerun a completed job. The other guards stay.")
+        var completed = false
+
         @Option(help: ArgumentHelp("Forget this step and all later ones, so that they run again.", valueName: "step"))
         var from: String?
 
@@ -36,14 +39,26 @@ extension JobsCommand {
                 var json = JSONWriter()
                 json.object { json in if let from { json.member("from", from) } }
                 // The jobs of a sequence or an ordered queue run in the order of their retries.
-                try JobsCommand.forEach(ids.sorted(), isInOrder: true) { [force, body = json.bytes] _, path in
-                    try client.ask("POST", path + (force ? "/retry?force=true" : "/retry"), body: body)
+                let route = "/retry" + (force ? "?force=true" : completed ? "?completed=true" : "")
+                var mayOnlyReplay = from == nil && (force || completed)
+                try JobsCommand.forEach(ids.sorted(), isInOrder: true) { [body = json.bytes] _, path in
+                    try client.ask("POST", path + route, body: body)
                 } show: { id, answer in
                     guard !answer.hasProblem(.jobSpared) else { return try reportSpared(id, answer) }
                     guard answer.status == 200 else { throw NodeClient.failure(answer) }
                     if options.json { Terminal.print(json: answer.body) }
+                    guard mayOnlyReplay, Self.hasSavedSteps(id, client) else { return }
+                    mayOnlyReplay = false
+                    HostProcess.writeToStandardError("tribe: \(JobsCommand.replayNote)\n")
                 }
             }
+        }
+
+        private static func hasSavedSteps(_ id: String, _ client: NodeClient) -> Bool {
+            struct Step: Decodable { let state: String }
+            struct Steps: Decodable { let steps: [Step] }
+            let found = try? client.get(JobsCommand.path(of: id) + "/steps", as: Steps.self)
+            return found?.steps.contains { $0.state == "done" } == true
         }
 
         private func reportSpared(_ id: String, _ answer: HTTPTransfer.Response) throws {

@@ -14,8 +14,8 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs retry 019b4c2f8a100003
             """,
         subcommands: [
-            Enqueue.self, List.self, Show.self, Notify.self, Edit.self, Cancel.self, Retry.self, Delete.self,
-            Begin.self, Recover.self, Salvage.self, Resume.self,
+            Enqueue.self, List.self, Show.self, Log.self, Notify.self, Edit.self, Cancel.self, Retry.self, Rerun.self,
+            Delete.self, Begin.self, Recover.self, Salvage.self, Resume.self,
         ])
 
     package init() {}
@@ -241,9 +241,11 @@ extension JobsCommand {
     /// Stops at any other failure, such as a lost node, and names the jobs that are left. The requests for one job keep
     /// their order.
     ///
-    /// - Parameter groupEnd: the requests from this index on wait for all earlier ones.
+    /// - Parameters:
+    ///   - groupEnd: the requests from this index on wait for all earlier ones.
+    ///   - prepare: gets the indexes of the requests that are about to be made together.
     static func forEach(
-        _ ids: [String], isInOrder: Bool = false, groupEnd: Int = 0,
+        _ ids: [String], isInOrder: Bool = false, groupEnd: Int = 0, prepare: ([Int]) -> Void = { _ in },
         ask: @escaping @Sendable (_ index: Int, _ path: String) throws -> HTTPTransfer.Response,
         show: (_ id: String, HTTPTransfer.Response) throws -> Void
     ) throws {
@@ -259,6 +261,7 @@ extension JobsCommand {
                 seen.insert($0).inserted
             }
             rest = rest.dropFirst(group.count)
+            prepare(Array(group.indices))
             let answers = Array(group.indices).mapOnThreads { try ask($0, path(of: ids[$0])) }
             for (id, answer) in zip(group, answers) {
                 do {

@@ -82,7 +82,7 @@ struct KeyReport: Decodable {
     }
 
     private var cause: String? {
-        guard let heldBy else { return ready > 0 ? "no free worker" : nil }
+        guard let heldBy else { return ready > 0 ? "workers or the queue" : nil }
         return Terminal.plain(heldBy) + (heldUntil.map { ", until " + Self.shortened($0) } ?? "")
     }
 

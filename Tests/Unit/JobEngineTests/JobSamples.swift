@@ -205,10 +205,25 @@ enum JobSamples {
         var costly = planned
         costly.plan?.limit?.cost = 2
         let refund = Settlement.Outcome.release(after: 500, reason: "breaker", refunds: true)
+        var logged = Settlement(id: id, token: JobToken(rawValue: 7), outcome: .complete(result: nil))
+        logged.log = lines
+        var step = StepRequest(id: id, name: "ask", .save(JobToken(rawValue: 7), result: nil))
+        step.log = lines
         return [
+            ("entry-settle-log", .settle([logged])), ("entry-step-log", .step(step)),
             ("entry-set-key", .setKey(change)), ("entry-cost", .enqueue(EnqueueRequest(queue: "mail", jobs: [costly]))),
             ("entry-refund", .settle([Settlement(id: id, token: JobToken(rawValue: 7), outcome: refund)])),
         ]
+    }
+
+    private static var lines: LineBatch {
+        var line = LogLine("asked the model", at: time)
+        line.level = .warning
+        line.fields = Array(#"{"tokens":1200}"#.utf8)
+        line.step = "ask"
+        var batch = LineBatch(first: 3)
+        batch.append(line)
+        return batch
     }
 
     private static var keyAnswers: [(String, JobAnswer)] {
@@ -229,19 +244,26 @@ enum JobSamples {
         var leased = LeasedJob(
             id: id, queue: "mail", type: "send", payload: [], attempt: 1, attemptsMax: 3, token: JobToken(rawValue: 7),
             expiresAt: time, enqueuedAt: time, priority: 5, tags: [])
-        leased.terms.takesRefund = true
+        leased.terms.hasOffers = true
+        let entry = LinePage.Entry(number: 3, attempt: 2, startedAt: time, line: lines.lines[0])
         return [
+            ("answer-log", .log(LinePage(state: .leased, entries: [entry], next: 4, dropped: 3))),
             ("answer-keys", .keys(page)), ("answer-queues-held", .queues([queue])),
             ("answer-jobs-of-key", .jobs([listed], next: nil)), ("answer-leased-refund", .leased([leased])),
         ]
     }
 
-    private static var keyQueries: [(String, JobQuery)] {
+    static var keyQueries: [(String, JobQuery)] {
         var filter = JobFilter()
         filter.queue = "mail"
         filter.key = "llm:globex"
         let named = KeyQuery(queue: "mail", .named(after: "a", text: "glob", onlyOverridden: true))
-        return [("query-keys", .keys(named)), ("query-list-key", .list(filter, after: nil, limit: 10))]
+        var ended = JobFilter()
+        ended.endedAfter = time
+        return [
+            ("query-keys", .keys(named)), ("query-list-key", .list(filter, after: nil, limit: 10)),
+            ("query-log", .log(id, from: 3)), ("query-list-ended", .list(ended, after: nil, limit: 10)),
+        ]
     }
 
     private static let allCommands = commands + upgradedCommands + gatedCommands + finishedCommands + keyCommands

@@ -102,18 +102,11 @@ struct JobSearchTests {
         #expect(try jobs.pages("secret") == [[ids[1]]])
     }
 
-    @Test func runTimesAreThoseOfCompletedJobsByType() throws {
+    /// The leader adds the times from its memory.
+    @Test func theTablesOnlySayWhetherAQueueCanHaveRunTimes() throws {
         let jobs = try UpgradedMachine()
-        try jobs.enqueue(Array(repeating: Self.job("a"), count: 20) + [.make("u"), .make("unfinished")])
-        try jobs.pass(500)
-        for job in try jobs.lease().dropLast() {
-            try jobs.pass(10)
-            try jobs.settle(job)
-        }
-        let expected = [
-            RunTimes(type: "t", count: 20, median: 100, p95: 190, longest: 200), RunTimes(type: "u", times: [210]),
-        ]
-        #expect(try jobs.machine.answer(.runTimes(queue: "q")) == .runTimes(expected))
+        try jobs.enqueue([Self.job("a")])
+        #expect(try jobs.machine.answer(.runTimes(queue: "q")) == .runTimes([]))
         #expect(try jobs.machine.answer(.runTimes(queue: "other")) == .refused(.notFound))
     }
 }

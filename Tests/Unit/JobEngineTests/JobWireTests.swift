@@ -25,7 +25,7 @@ struct JobWireTests {
 
     @Test func onlyWhatThePreviousReleaseCannotReadWaitsForTheFinish() {
         #expect(JobSamples.entries.filter(\.1.command.needsFinish).map(\.0) == JobSamples.keyCommands.map(\.0))
-        #expect(JobSamples.queries.filter(\.1.needsFinish).map(\.0) == ["query-keys", "query-list-key"])
+        #expect(JobSamples.queries.filter(\.1.needsFinish).map(\.0) == JobSamples.keyQueries.map(\.0))
     }
 
     @Test func everyPrefixIsRefused() {

@@ -46,7 +46,7 @@ struct KeyCostTests {
         try jobs.setRules { $0.limit.rate = JobRate(count: 1, per: 1_000) }
         let ids = try jobs.enqueue([.costing(100)])
         let job = try #require(try jobs.lease().first)
-        #expect(job.terms.takesRefund)
+        #expect(job.terms.hasOffers)
         for _ in 0..<2 { try jobs.settle(job, .release(after: 5, refunds: true)) }
         try jobs.pass(5)
         #expect(try jobs.leasedIDs() == ids)
@@ -59,6 +59,29 @@ struct KeyCostTests {
         try jobs.step(job, "ask", .save(job.token, result: nil))
         try jobs.settle(job, .release(after: 5, refunds: true))
         #expect(try jobs.key("k")?.spent == 100)
+    }
+
+    @Test func aJobThatPollsDoesNotStarveACostlyOne() throws {
+        let ids = try jobs.enqueue([.costing(10), .costing(95)])
+        var started: [JobID] = []
+        for _ in 0..<JobLimits.returnsMax + 3 {
+            for job in try jobs.lease() {
+                started.append(job.id)
+                try jobs.settle(job, .release(after: 500))
+            }
+            try jobs.pass(500)
+        }
+        #expect(started.firstIndex(of: ids[1]) == JobLimits.returnsMax)
+    }
+
+    @Test func aStartFromBeforeTheRateGetsNoRefund() throws {
+        try jobs.enqueue(2, of: "k", JobLimit(concurrency: 2))
+        let early = try #require(try jobs.lease(1).first)
+        try jobs.pass(1)
+        try jobs.override("k", rate: JobRate(count: 1, per: 60_000))
+        #expect(try jobs.lease().count == 1)
+        try jobs.settle(early, .release(after: 5, refunds: true))
+        #expect(try jobs.key("k")?.spent == 1)
     }
 
     @Test func aRefundAfterItsPeriodCancelsNoLaterStart() throws {

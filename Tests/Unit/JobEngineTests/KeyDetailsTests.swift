@@ -129,6 +129,33 @@ struct KeyDetailsTests {
         #expect(try jobs.figures()?.oldestSequenceAt == jobs.time)
     }
 
+    @Test func aSequenceIsLateForItsFailuresButNotForItsKeysRate() throws {
+        var job = NewJob.keyed("k", JobLimit(rate: JobRate(count: 1, per: 60_000)))
+        job.sequence = JobSequence(key: "order")
+        let began = jobs.time
+        try jobs.enqueue([job, job])
+        try jobs.settle(try #require(try jobs.lease().first), .failure(retryIn: 10_000))
+        try jobs.pass(9_000)
+        #expect(try jobs.figures()?.oldestSequenceAt == began)
+        try jobs.pass(51_000)
+        #expect(try jobs.figures()?.oldestSequenceAt == nil)
+        try jobs.pass(1)
+        #expect(try jobs.figures()?.oldestSequenceAt == jobs.time - 10_000)
+    }
+
+    @Test func aTickBehindAPausedKeyIsLateOnlyFromTheResume() throws {
+        try jobs.putSchedule { $0.plan = NewJob.keyed("k", JobLimit(concurrency: 1)).plan }
+        try jobs.tick()
+        try jobs.settle(try #require(try jobs.lease().first), .release(after: 1_000))
+        try jobs.override("k", isPaused: true)
+        try jobs.pass(5_000)
+        try jobs.tick()
+        try jobs.pass(60_000)
+        #expect(try jobs.count(.held) == 2 && jobs.figures()?.oldestReadyAt == nil)
+        try jobs.override("k", isPaused: false)
+        #expect(try jobs.figures()?.oldestReadyAt == jobs.time)
+    }
+
     @Test func theFiguresSayWhetherAHeldJobWaitsForAnUnpausedKey() throws {
         for key in ["a", "b"] { try jobs.enqueue(3, of: key) }
         try jobs.override("a", isPaused: true)

@@ -199,7 +199,7 @@ final class UpgradedStepTests {
 
     @Test func oneLargeEventCannotMakeTheListHuge() throws {
         try start()
-        try notify("a", Array(repeating: 49, count: JobLimits.resultBytesMax))
+        try notify("a", Array(repeating: 49, count: JobLimits.shortResultBytesMax))
         for number in 0..<16 { #expect(try wait("\(number)", on: ["a"]).step?.event == "a") }
         #expect(try wait("more", on: ["a"]) == .refused(.tooManySteps))
     }

@@ -60,7 +60,7 @@ import Testing
 
     @Test func aLongErrorIsCutBetweenCharacters() throws {
         let text = #"{"token":"0000000000000002","error":{"message":"\#(String(repeating: "€", count: 6_000))"}}"#
-        let report = try #require(Self.read(text) { SettlementBody.read(&$0, .fail) }.value)
+        let report = try #require(Self.read(text) { SettlementBody.read(&$0, .fail, of: JobID(rawValue: 1)) }.value)
         guard case .fail(let error, _, _) = report.outcome else { throw Unexpected() }
         #expect(error.message.utf8.count == JobLimits.errorBytesMax - JobLimits.errorBytesMax % 3)
     }

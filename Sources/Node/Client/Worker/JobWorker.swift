@@ -1,3 +1,4 @@
+import JobEngine
 import Reactor
 
 /// Leases jobs, runs the command for each, and settles them.
@@ -22,6 +23,7 @@ final class JobWorker: @unchecked Sendable {
     /// Why it ends before it was told to.
     private var failure: CommandFailure?
 
+    private static let logTime = Interval.seconds(1)
     private static let pauseMin = Interval.milliseconds(250)
     private static let pauseMax = Interval.seconds(10)
 
@@ -116,12 +118,15 @@ final class JobWorker: @unchecked Sendable {
     private func start(_ job: WorkerJob) {
         let run = JobRun(job)
         runs.append(run)
+        if plan.keepsLogs, job.acceptsLog { run.log = LineBatch() }
         do {
             run.command = try ShellCommand(plan.command, for: job, loop: loop) { [self] source, line in
                 // With --json standard output is this program's.
                 if source == .output, !plan.printsJSON { return HostProcess.writeToStandardOutput(line + "\n") }
                 HostProcess.writeToStandardError(line + "\n")
-                if source == .errors { run.errors.add(line) }
+                guard source == .errors else { return }
+                run.errors.add(line)
+                run.log?.append(LogLine(line, at: loop.now))
             } onEnd: { [self] how in
                 handleExit(run, how)
             }
@@ -131,6 +136,12 @@ final class JobWorker: @unchecked Sendable {
         }
         run.heartbeat = LoopTimer(loop: loop) { [self] in extend(run) }
         run.heartbeat?.start(after: plan.lease / 3, every: plan.lease / 3)
+        if run.log != nil {
+            run.logTimer = LoopTimer(loop: loop) { [self] in
+                if run.extensionCount == 0, run.log?.lines.isEmpty == false { extend(run) }
+            }
+            run.logTimer?.start(after: Self.logTime, every: Self.logTime)
+        }
         guard let time = timeLimit(of: job) else { return }
         run.timeout = LoopTimer(loop: loop) {
             run.isTimedOut = true
@@ -145,9 +156,14 @@ final class JobWorker: @unchecked Sendable {
     private func extend(_ run: JobRun) {
         let plan = plan
         let job = run.job
+        // The lines stay until a node has them, and it ignores those that it gets twice.
+        let log = run.log
+        run.extensionCount += 1
         loop.offload {
-            plan.report("extend", job) { $0.member("lease", "\(plan.lease)ms") }
+            plan.report("extend", job, log: log) { $0.member("lease", "\(plan.lease)ms") }
         } completion: { [self] status in
+            run.extensionCount -= 1
+            if let log, (200..<500).contains(status), status != 429 { run.log?.drop(before: log.end) }
             // Silence is no reason to stop: a cluster that comes back takes the late report, and the work is done once.
             guard status == 404 || status == 409, !run.isLost, let command = run.command else { return }
             printMessage("job \(job.id) was cancelled or given to another worker: stopping its command")
@@ -160,6 +176,8 @@ final class JobWorker: @unchecked Sendable {
         loop.assertInLoop()
         run.heartbeat?.close()
         run.timeout?.close()
+        run.logTimer?.close()
+        run.logTimer = nil
         run.heartbeat = nil
         run.timeout = nil
         run.command = nil
@@ -173,8 +191,8 @@ final class JobWorker: @unchecked Sendable {
 
     /// Lets the sequence of a cancelled job go on. One try is enough, since the wait also ends with the lease.
     private func reportStop(of run: JobRun) {
-        loop.offload { [plan, job = run.job] in
-            plan.report("release", job)
+        loop.offload { [plan, job = run.job, log = run.log] in
+            plan.report("release", job, log: log)
         } completion: { [self] _ in
             finish(run, "lost")
         }
@@ -185,8 +203,8 @@ final class JobWorker: @unchecked Sendable {
     private func settle(_ run: JobRun, _ outcome: JobOutcome, until deadline: MonotonicTime) {
         let plan = plan
         let job = run.job
-        loop.offload {
-            plan.report(outcome.word, job, outcome.write)
+        loop.offload { [log = run.log] in
+            plan.report(outcome.word, job, log: log, outcome.write)
         } completion: { [self] status in
             guard status == 0 || status >= 500 || status == 429 else {
                 return finish(run, status == 200 ? outcome.name : "lost")
@@ -258,6 +276,11 @@ private final class JobRun {
     var isLost = false
     var isTimedOut = false
     var errors = ErrorOutput()
+    /// The lines that no node has confirmed. Nil unless the job keeps a log.
+    var log: LineBatch?
+    var logTimer: LoopTimer?
+    /// The extensions that are under way.
+    var extensionCount = 0
 
     init(_ job: WorkerJob) { self.job = job }
 }

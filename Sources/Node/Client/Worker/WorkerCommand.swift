@@ -1,4 +1,5 @@
 package import ArgumentParser
+import JobEngine
 import Reactor
 
 /// `tribe worker`: runs a command for each job.
@@ -60,6 +61,9 @@ package struct WorkerCommand: ParsableCommand {
     @Flag(help: "Exit when no jobs are left.")
     var untilEmpty = false
 
+    @Flag(help: "Keep the standard error of each command as its job's log.")
+    var log = false
+
     @OptionGroup var options: ClientOptions
 
     private static let concurrencyMax = 1_000
@@ -90,6 +94,7 @@ package struct WorkerCommand: ParsableCommand {
             plan.discardCode = discardCode
             plan.name = name ?? "worker-\(HostProcess.identifier)"
             plan.endsWhenEmpty = untilEmpty
+            plan.keepsLogs = log
             plan.printsJSON = options.json
             let code = try JobWorker(plan).run()
             // An orderly exit would wait for the request for jobs that is under way.
@@ -111,6 +116,7 @@ struct WorkerPlan: Sendable {
     var discardCode: Int?
     var name = ""
     var endsWhenEmpty = false
+    var keepsLogs = false
     var printsJSON = false
 
     init(command: String, client: NodeClient, lease: Interval) {
@@ -151,11 +157,14 @@ struct WorkerPlan: Sendable {
     }
 
     /// Settles or extends; the status of the answer, 0 if there was none. Blocks.
-    func report(_ word: String, _ job: WorkerJob, _ members: (inout JSONWriter) -> Void = { _ in }) -> Int {
+    func report(
+        _ word: String, _ job: WorkerJob, log: LineBatch? = nil, _ members: (inout JSONWriter) -> Void = { _ in }
+    ) -> Int {
         var json = JSONWriter()
         json.object { json in
             json.member("token", job.token)
             members(&json)
+            if let log, !log.lines.isEmpty { json.object("log", log.write) }
         }
         let headers = [(name: "Content-Type", value: "application/json")]
         return (try? client.ask("POST", "/v1/jobs/\(job.id)/\(word)", headers: headers, body: json.bytes).status) ?? 0
@@ -175,6 +184,7 @@ struct WorkerJob: Sendable {
     var trace = ""
     /// The time limit that its enqueue gave.
     var timeout: Interval?
+    var acceptsLog = false
 
     /// The environment variables passed to the command.
     var variables: [(name: String, value: String)] {
@@ -192,14 +202,33 @@ struct WorkerJob: Sendable {
         var jobs: [WorkerJob] = []
         while let job = elements.next() {
             func text(_ name: String) -> String { job.member(name)?.string ?? "" }
+            var offers = job.member("accepts")?.elements
+            var acceptsLog = false
+            while let offer = offers?.next() { acceptsLog = acceptsLog || offer.string == "log" }
             jobs.append(
                 WorkerJob(
                     id: text("id"), queue: text("queue"), type: text("type"), token: text("token"),
                     attempt: Int(job.member("attempt")?.int64 ?? 0),
                     payload: Array((job.member("payload")?.sourceText ?? "null").utf8),
                     trace: job.member("trace")?.sourceText ?? "",
-                    timeout: DurationText.milliseconds(ofSum: text("timeout")).map { .milliseconds(UInt64($0)) }))
+                    timeout: DurationText.milliseconds(ofSum: text("timeout")).map { .milliseconds(UInt64($0)) },
+                    acceptsLog: acceptsLog))
         }
         return jobs
+    }
+}
+
+extension LineBatch {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("from", first)
+        json.array("lines") { json in
+            for line in lines {
+                json.object { json in
+                    json.member("time", TypedTime.iso(Int64(line.time.milliseconds)))
+                    json.member("text", line.text)
+                    if line.isCut { json.member("cut", true) }
+                }
+            }
+        }
     }
 }

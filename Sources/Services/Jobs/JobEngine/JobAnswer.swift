@@ -33,6 +33,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// The number of the job's edits so far, and the change that undoes this one.
     indirect case edited(count: Int, undo: JobEdit.Change)
     indirect case keys(KeyPage)
+    indirect case log(LinePage)
 
     /// The answer to `JobQuery.suspect` if the worker runs one.
     package static let runsPoisonSuspect = JobAnswer.changed(count: 1, hasMore: false)
@@ -103,7 +104,7 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case noSuchStep = 22
     /// A rerun from that step would add the job's children again.
     case rerunsSpawn = 23
-    /// The job is leased or has completed, so a change would have no effect on its run.
+    /// The job is leased, or has completed under tables before version 13.
     case runsOrHasCompleted = 24
     /// The job's count of edits is not the expected one.
     case editedMeanwhile = 25
@@ -171,8 +172,8 @@ package struct LeasedJob: Hashable, Sendable {
         package var limitKey: String?
         /// See `NewJob.hasOwnTimeout`.
         package var timeout: Interval?
-        /// A rate may count this start, and a release can give it back (job rule: refunds).
-        package var takesRefund = false
+        /// Its worker may send logs, refunds and long results, which tables before version 13 do not take.
+        package var hasOffers = false
     }
 
     package init(

@@ -16,7 +16,13 @@ package enum JobLimits {
     package static let tagsMax = 10
     /// Steps per job, and the bytes of their names and results together.
     package static let stepsMax = 1_000
-    package static let stepBytesMax = 1 << 20
+    package static let stepBytesMax = 4 << 20
+    /// That bound before version 13. It still bounds the results that a job's waits repeat.
+    package static let olderStepBytesMax = 1 << 20
+    /// The text of a line in a job's log, and its fields.
+    package static let logLineBytesMax = 4 << 10
+    /// The lines that one request brings at most, and the newest lines that a job keeps at least.
+    package static let logBytesMax = 64 << 10
     /// Names that one wait may list.
     package static let eventsMax = 16
     /// Queues per partition.
@@ -33,6 +39,8 @@ package enum JobLimits {
     /// The highest concurrency limit and rate limit (leases per period) of a queue or a key.
     package static let concurrencyMax = 10_000
     package static let rateMax = 1_000_000_000
+    /// After this many failures and waits, a job takes a new place in its key (job rule: places).
+    package static let returnsMax = 10
     /// Overrides per queue.
     package static let overridesMax = 100_000
     /// Keys in a page, and the names that one page of a search looks at.
@@ -51,11 +59,13 @@ package enum JobLimits {
     package static let queuesPerLeaseMax = 100
     /// The longest queue name, type, key, tag, worker name or search text, in UTF-8 bytes.
     package static let nameBytesMax = 512
-    /// The largest result or progress value, in bytes of JSON.
-    package static let resultBytesMax = 64 << 10
+    /// The largest result of a job or a step, in bytes of JSON.
+    package static let resultBytesMax = 1 << 20
+    /// The same for progress and notifications, and for results where a lease has not offered more.
+    package static let shortResultBytesMax = 64 << 10
     /// Each part of an error that a worker reports is truncated to this length.
     package static let errorBytesMax = 16 << 10
-    /// Bytes of payloads that one lease hands out, unless its first job is longer.
+    /// Bytes of payloads and steps that one lease reads, unless its first job is longer.
     package static let leaseBytesMax = 4 << 20
     /// A job dies after this many expired leases in a row, since those spend no attempt (job rule: lost leases).
     package static let lostLeasesMax = 3

@@ -18,8 +18,8 @@ extension JobFilter {
     private var order: Order {
         guard key == nil else { return .key }
         guard sequence == nil else { return .place }
-        guard tag == nil, let state else { return .id }
-        return state.isSettled ? .fallingRank : .rank
+        guard tag == nil, state != nil || hasEndBounds else { return .id }
+        return state?.isSettled != false ? .fallingRank : .rank
     }
 
     /// Returns the job's position in the list.

@@ -25,13 +25,15 @@ package enum JobQuery: Hashable, Sendable {
     case ending(JobID)
     case sequences(queue: String)
     indirect case keys(KeyQuery)
+    /// The job's lines from this number on.
+    case log(JobID, from: Int)
 
     /// Whether it needs the tables of version 13, and so gate 16.
     package var needsFinish: Bool {
         switch self {
-        case .keys: true
-        case .list(let filter, _, _): filter.key != nil
-        case .search(let search): search.filter.key != nil
+        case .keys, .log: true
+        case .list(let filter, _, _): filter.needsFinish
+        case .search(let search): search.filter.needsFinish
         case .job, .queues, .queue, .filePart, .schedules, .timings, .key, .runTimes, .steps, .durable, .suspect,
             .ending, .sequences:
             false
@@ -51,8 +53,15 @@ package struct JobFilter: Hashable, Sendable {
     /// Bounds on the enqueue time.
     package var from: WallTime?
     package var to: WallTime?
+    /// Only settled jobs that ended at or after the one time, and before the other.
+    package var endedAfter: WallTime?
+    package var endedBefore: WallTime?
 
     package init() {}
+
+    package var hasEndBounds: Bool { endedAfter != nil || endedBefore != nil }
+
+    fileprivate var needsFinish: Bool { key != nil || hasEndBounds }
 }
 
 /// The last row of a page, in the order of its list.

@@ -5,9 +5,11 @@ import Web
 
 /// `POST /v1/jobs/{id}/edit`: replaces a job's payload or one step's result, or forgets that step.
 enum EditHandler {
+    static func bodyMax(_ node: NodeContext) -> Int { max(EnqueueHandlers.bodyMax(node), WorkerHandlers.reportMax) }
+
     static let handle: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        let limits = JSONLimits(bytesMax: EnqueueHandlers.bodyMax(service.node))
+        let limits = JSONLimits(bytesMax: bodyMax(service.node))
         guard let id = call.jobInPath(), let edit = exchange.readJSON(body, limits: limits, { read(&$0, id) }) else {
             return
         }
@@ -80,8 +82,10 @@ enum EditHandler {
         let errors = fields.errors
         var payload: [UInt8]?
         if let value = fields.value("payload") { payload = JSONShape.source.read(value, errors) }
-        let result = StepHandlers.readResult(&fields)
-        let count: Int? = fields.optional("if", .integer(in: 0...Int(Int32.max)))
+        let result = StepHandlers.readResult(&fields, .result)
+        // Read as absent, a null from a script's missing field would skip the check.
+        var count: Int?
+        if let value = fields.value("if") { count = JSONShape<Int>.integer(in: 0...Int(Int32.max)).read(value, errors) }
 
         if let payload {
             _ = fields.value("step")
@@ -112,14 +116,14 @@ extension Operation {
     private static let editMembers: [Schema.Member] = [
         .optional("payload", .any, "The new payload. Of a follow-up, only the inner payload changes."),
         .optional("step", .string, "In place of payload: a saved step. Without result, it runs again."),
-        .optional("result", .any, "The step's new result, up to 64 KiB. It also puts a forgotten step back."),
+        .optional("result", .any, "The step's new result, up to 1 MiB. It also puts a forgotten step back."),
     ]
 
     static let editJob = Operation(
         "editJob", "Replace a job's payload, or the result of one step",
         detail: """
-            The job keeps its id, state, place, children, waits and notifications, and nothing starts. A leased or \
-            completed job gets 409. A spawn, a wait, a notification and a QStash message get 422.
+            The job keeps its id, state, place, children, waits and notifications, and nothing starts. A leased \
+            job gets 409. A spawn, a wait, a notification and a QStash message get 422.
             """,
         tag: .jobs, role: .jobs, parameters: [job],
         body: .json(

@@ -16,6 +16,8 @@ extension Enqueued {
 }
 
 extension LeasedJob {
+    private static let offers = Array(#"["log","refund"]"#.utf8)
+
     /// A push has no `expiresAt`, because the node extends its lease.
     func write(to json: inout JSONWriter, withExpiry: Bool = true) {
         json.object { json in
@@ -31,7 +33,10 @@ extension LeasedJob {
             json.member("priority", Int(priority))
             if let key = terms.limitKey { json.member("limitKey", key) }
             if let timeout = terms.timeout { json.member("timeout", duration: timeout) }
-            if terms.takesRefund { json.member("accepts", texts: ["refund"]) }
+            if terms.hasOffers {
+                json.member("accepts", json: Self.offers)
+                json.member("resultMax", JobLimits.resultBytesMax)
+            }
             let (trace, tags) = JobTrace.split(tags)
             json.member("tags", texts: tags)
             trace?.write(to: &json)

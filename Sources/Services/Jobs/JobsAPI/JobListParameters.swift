@@ -13,7 +13,8 @@ enum JobPaging {
 enum JobListParameters {
     static let all: [Operation.Parameter] = [
         .query(queue), .query(state), .query(type), .query(tag), .query(sequence), .query(key), .query(parent),
-        .query(from), .query(to), .query(search), .query(extras), .query(JobPaging.limit), .query(JobPaging.cursor),
+        .query(from), .query(to), .query(endedAfter), .query(endedBefore), .query(search), .query(extras),
+        .query(JobPaging.limit), .query(JobPaging.cursor),
     ]
 
     /// Nil stands for `unfinished`.
@@ -39,6 +40,8 @@ enum JobListParameters {
         "key", name, "With queue: the jobs of this limit key. Running ones come first, and then those that are next.")
     private static let from = QueryParameter("from", .time, "Only jobs enqueued at or after this time.")
     private static let to = QueryParameter("to", .time, "Only jobs enqueued at or before this time.")
+    static let endedAfter = QueryParameter("endedAfter", .time, "Only jobs that ended at or after this time.")
+    static let endedBefore = QueryParameter("endedBefore", .time, "Only jobs that ended before this time.")
 
     private static let name = QueryShape.text(max: JobLimits.nameBytesMax)
     private static let extraWords = JobListing.Extra.allCases.map(\.rawValue).joined(separator: ", ")
@@ -53,6 +56,8 @@ enum JobListParameters {
         filter.key = exchange[key]
         filter.from = exchange[from]
         filter.to = exchange[to]
+        filter.endedAfter = exchange[endedAfter]
+        filter.endedBefore = exchange[endedBefore]
         return filter
     }
 

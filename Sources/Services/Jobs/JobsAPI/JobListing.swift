@@ -48,6 +48,10 @@ struct JobListing: Sendable {
         guard filter.key == nil || (filter.queue != nil && filter.sequence == nil) else {
             return exchange.respond(invalid: [JobListParameters.key.makeError("This needs queue, and no sequence.")])
         }
+        guard !filter.hasEndBounds || (!isUnfinishedOnly && filter.state?.isSettled != false) else {
+            let reason = "With endedAfter or endedBefore, give completed, dead or cancelled."
+            return exchange.respond(invalid: [JobListParameters.state.makeError(reason)])
+        }
         let text = exchange[JobListParameters.search]
         var extras = exchange[JobListParameters.extras] ?? []
         if text != nil || extras.contains(.preview) { extras.insert(.lastError) }
@@ -131,7 +135,7 @@ struct JobListing: Sendable {
         }
         if extras.contains(.payload) {
             json.member("payload", json: payload)
-            job.edits?.write(to: &json)
+            if let edits = job.edits { edits.write(to: &json) } else { json.member("edits", 0) }
         }
         if extras.contains(.result), let result = job.result { json.member("result", json: result) }
     }

@@ -99,7 +99,8 @@ extension JobSearch {
     fileprivate var words: String {
         let names = [filter.queue, filter.state?.word, filter.type, filter.tag].map { $0 ?? "" }
         let times = [filter.from, filter.to].map { $0.map(String.init) ?? "" }
-        let others = [text, filter.sequence.map { "\n" + $0 }, filter.key.map { "\t" + $0 }].compactMap(\.self)
+        let ended = filter.hasEndBounds ? "\r\(filter.endedAfter ?? .zero) \(filter.endedBefore ?? .never)" : nil
+        let others = [text, filter.sequence.map { "\n" + $0 }, filter.key.map { "\t" + $0 }, ended].compactMap(\.self)
         return (names + times + others).joined(separator: "\u{0}")
     }
 }

@@ -69,7 +69,9 @@ extension Problem {
             self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
-            self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")
+            let bounds = "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results"
+            let older = ByteSize.render(JobLimits.olderStepBytesMax)
+            self.init(.conflict, "\(bounds), or \(older) until an upgrade is finished.")
         case .damagedSteps: self.init(.conflict, "A step of this job was damaged on the disk, so the job cannot go on.")
         case .nameOfWait:
             let detail = "A wait for several events needs a name of its own: notify one of the events instead."
@@ -89,7 +91,8 @@ extension Problem {
                 member: "/from", "the job has no such step, or it is a wait that its notification has ended")
         case .rerunsSpawn:
             self.init(member: "/from", "the job would add its children again: name a step after its spawn")
-        case .runsOrHasCompleted: self.init(.conflict, "A job that is running or has completed cannot be edited.")
+        case .runsOrHasCompleted:
+            self.init(.conflict, "A running job cannot be edited, nor a completed one until `tribe upgrade finish`.")
         case .editedMeanwhile:
             self.init(.conflict, "The job's count of edits differs from `if`: read the job again.")
         case .editsMessage: self.init(member: "", "a QStash message cannot be edited: publish a new one")

@@ -87,12 +87,13 @@ extension JobService {
             WorkerHandlers.reportMax
         },
         APIRoute(Route(.get, "/v1/jobs/{id}", .getJob, .anywhere(JobHandlers.get))),
+        APIRoute(Route(.get, "/v1/jobs/{id}/log", .getJobLog, .anywhere(LogHandler.handle))),
         APIRoute(Route(.delete, "/v1/jobs/{id}", .deleteJob, .anywhere(JobHandlers.delete))),
         APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),
         APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(RetryRequest.handler))),
         APIRoute(
             Route(.post, "/v1/jobs/{id}/edit", .editJob, .anywhere(EditHandler.handle)),
-            bodyMax: EnqueueHandlers.bodyMax),
+            bodyMax: EditHandler.bodyMax),
     ]
 
     private static let queueRoutes: [APIRoute] = [

@@ -19,7 +19,8 @@ extension JobService {
     }
 
     package func gatherMetrics() async -> [MetricFamily] {
-        let storage = storage + automation
+        parts?.partitions.times.makeRoom(at: loop.monotonicNow)
+        let storage = storage + automation + (parts?.partitions.times.families(at: loop.monotonicNow) ?? [])
         return await withCheckedContinuation { waiter in
             collectFigures { [self] queues, partitions in
                 parts?.pusher.forgetIdleFailures(among: queues)

@@ -30,6 +30,7 @@ extension JobService.Parts {
         let registry = cluster.registry.view
         partitions.allowsTables12 = manifestID.map { registry.hasKey(of: .durableSeven, manifestID: $0) }
         partitions.isUpgradeFinished = manifestID.map(registry.isUpgradeFinished)
+        cluster.node.live.isUpgradeFinished = partitions.isUpgradeFinished == true
         if let manifestID { cluster.finishKeeper?.reconcile(manifestID: manifestID) }
         for move in DatabaseMove.allCases { cluster.moves[move]?.reconcile(manifestID: manifestID) }
         partitions.zeroStage = cluster.node.live.zeroStage

@@ -118,7 +118,8 @@ extension OpenAPIComponent {
                     .optional(
                         "timeout", .component(.duration), "The time limit of an attempt, if its enqueue gave one."),
                     .optional(
-                        "accepts", .array(.string), "Further members that its settlement may have: refund."),
+                        "accepts", .array(.string), "Further members that its worker may send: log and refund."),
+                    .optional("resultMax", .integer, "The bytes that a result may have. Default: 65,536."),
                     .trace,
                 ])), "The jobs leased to the caller.")
     ])
@@ -145,8 +146,8 @@ extension OpenAPIComponent {
         [
             jobID, leaseToken,
             .required("outcome", .words(["complete", "fail", "extend", "release"]), "What to do with the job."),
-            .optional("result", .any, "With complete: JSON that is kept with the job, up to 64 KiB."),
-            releaseReason, releaseRefund,
+            .optional("result", .any, "With complete: JSON that is kept with the job, up to 1 MiB."),
+            releaseReason, releaseRefund, log,
         ] + failureMembers + extensionMembers)
 
     static let releaseReason = Schema.Member.optional(
@@ -209,7 +210,7 @@ extension OpenAPIComponent {
     ]
 
     private static let edits: [Schema.Member] = [
-        .optional("edits", .integer, "With the payload: how often it or a step was edited, if ever."),
+        .optional("edits", .integer, "With the payload: how often it was replaced, or a step was edited."),
         .optional("editedAt", .formatted("date-time"), "When that last happened."),
     ]
 

@@ -66,7 +66,7 @@ extension OpenAPIComponent {
 
     private static let typeTimes: [Schema.Member] = [
         .required("type", .string, "The type of the jobs."),
-        .required("count", .integer, "How many jobs were measured."),
+        .required("count", .integer, "How many runs were measured."),
         .required("median", .component(.duration), "Half of them took at most this long."),
         .required("p95", .component(.duration), "95% of them took at most this long."),
         .required("longest", .component(.duration), "The time of the slowest."),

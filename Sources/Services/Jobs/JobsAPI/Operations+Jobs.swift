@@ -70,7 +70,7 @@ extension Operation {
         problems: jobProblems)
 
     static let completeJob = settling(
-        "completeJob", "Complete a job", [.optional("result", .any, "JSON that is kept with the job, up to 64 KiB.")])
+        "completeJob", "Complete a job", [.optional("result", .any, "JSON that is kept with the job, up to 1 MiB.")])
 
     static let failJob = settling("failJob", "Report a failed attempt", OpenAPIComponent.failureMembers)
 
@@ -88,7 +88,8 @@ extension Operation {
     ) -> Operation {
         Operation(
             id, summary, detail: detail, tag: .jobs, role: .jobs, parameters: [job],
-            body: .json(.object([OpenAPIComponent.leaseToken] + members), "The lease and its outcome."),
+            body: .json(
+                .object([OpenAPIComponent.leaseToken, OpenAPIComponent.log] + members), "The lease and its outcome."),
             answers: [Answer(200, "The outcome is recorded.", [.json(.component(.settled))])],
             problems: [.notFound, .leaseLost, .jobCancelled] + jobProblems)
     }
@@ -131,12 +132,12 @@ extension Operation {
             a newer job has its key, or its sequence has gone on.
             """,
         tag: .jobs, role: .jobs,
-        parameters: [job, .query(RetryRequest.force), .query(RetryRequest.safe)],
+        parameters: [job, .query(RetryRequest.force), .query(RetryRequest.safe), .query(RetryRequest.completed)],
         body: .json(
             .object([
                 .optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it."),
                 .optional(
-                    "from", .string, "Unless the job runs or has completed: this step and all later ones run again."),
+                    "from", .string, "Unless the job is running: this step and all later ones run again."),
             ]), "A condition that makes the request safe to repeat, and a step to begin with.", isRequired: false),
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict, .jobSpared] + jobProblems)

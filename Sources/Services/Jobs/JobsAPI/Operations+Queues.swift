@@ -31,7 +31,7 @@ extension Operation {
 
     static let getRunTimes = Operation(
         "getRunTimes", "Get the run times of a queue's jobs",
-        detail: "From lease to completion, for the last 1,000 completed jobs that the queue still keeps.",
+        detail: "For each type, the last 1,000 runs that the queue's leader has seen, however they ended.",
         tag: .jobs, role: [.read, .jobs], parameters: [queue],
         answers: [Answer(200, "The run times by job type.", [.json(.component(.runTimes))])],
         problems: [.invalidKey, .notFound] + jobProblems)

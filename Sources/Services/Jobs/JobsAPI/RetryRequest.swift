@@ -10,12 +10,16 @@ struct RetryRequest: Sendable {
     /// Retry only while the job is in this state.
     var seen: SeenState?
     var isForced = false
+    /// Lifts only the guard for a job that has completed.
+    var takesCompleted = false
     /// The first step that is to run again.
     var step: String?
 
     static let force = QueryParameter(
         "force", .boolean,
         "true: also rerun a completed job, end a wait, or run a job that a newer one has replaced or overtaken.")
+    static let completed = QueryParameter(
+        "completed", .boolean, "true: also rerun a completed job. The other guards stay.")
     static let safe = QueryParameter("safe", .boolean, "The opposite of force; true by default.")
 
     static let handler: APIRoute.Handler = { service, exchange, body in
@@ -25,7 +29,7 @@ struct RetryRequest: Sendable {
         let request = exchange.readJSON(body, isOptional: true) { fields in
             RetryRequest(
                 seen: fields.optional("if", seenState), isForced: exchange[force] ?? (exchange[safe] == false),
-                step: fields.optional("from", .jobName))
+                takesCompleted: exchange[completed] == true, step: fields.optional("from", .jobName))
         }
         if let request { JobHandlers.change(service, exchange, request.perform) }
     }
@@ -51,7 +55,9 @@ extension RetryRequest {
         }
         guard !isForced else { return try await retry(id, if: seen, call) }
 
-        guard job.summary.state != .completed else { throw Problem(.jobSpared, "The job has completed.") }
+        guard job.summary.state != .completed || takesCompleted else {
+            throw Problem(.jobSpared, "The job has completed.")
+        }
         if step == nil, try await isParkedOnWait(job, call) {
             throw Problem(.jobSpared, "The job is in one of its waits, which a retry would end.")
         }
@@ -59,8 +65,9 @@ extension RetryRequest {
     }
 
     private func requireRerunnable(_ state: JobState, _ call: JobExchange) throws {
-        guard state != .leased, state != .completed else {
-            throw Problem(.conflict, "A job that is running or has completed cannot run again from a step.")
+        guard state != .leased else { throw Problem(.conflict, "A running job cannot run again from a step.") }
+        guard state != .completed || call.node.live.isUpgradeFinished else {
+            throw Problem(JobRefusal.awaitsFinish)
         }
         guard state.isSettled || !call.node.live.awaitsTables12 else {
             throw Problem(.upgradePending, "Until `tribe upgrade finish`, cancel the job before you rerun its steps.")

@@ -10,6 +10,7 @@ enum SettlementBody {
 
     private static let members = [
         "token", "result", "error", "retryIn", "retryAfter", "retry", "lease", "progress", "reason", "refund",
+        "log",
     ]
 
     static let shape = JSONShape<Settlement>.object { fields in
@@ -22,18 +23,16 @@ enum SettlementBody {
             }
             return nil
         }
-        guard let report = read(&fields, word), let id else { return nil }
-        return Settlement(id: id, token: report.token, outcome: report.outcome)
+        let settlement = read(&fields, word, of: id ?? JobID(rawValue: 0))
+        return id == nil ? nil : settlement
     }
 
-    /// Reads the lease token and the members that belong to the given outcome.
-    static func read(
-        _ fields: inout JSONFields, _ word: Word
-    ) -> (token: JobToken, outcome: Settlement.Outcome)? {
+    /// Reads the lease token, the log and the members that belong to the given outcome.
+    static func read(_ fields: inout JSONFields, _ word: Word, of id: JobID) -> Settlement? {
         let token = fields.required("token", .jobToken)
         let outcome: Settlement.Outcome
         switch word {
-        case .complete: outcome = .complete(result: fields.optional("result", .shortSource))
+        case .complete: outcome = .complete(result: fields.optional("result", .result))
         case .fail:
             let error = fields.optional("error", error) ?? JobError()
             let retryIn = fields.optional("retryIn", .duration(in: JobRanges.delay))
@@ -53,7 +52,9 @@ enum SettlementBody {
             let reason = fields.optional("reason", .errorText)
             outcome = .release(after: delay, reason: reason, refunds: fields.optional("refund", .boolean) ?? false)
         }
-        return token.map { ($0, outcome) }
+        var settlement = token.map { Settlement(id: id, token: $0, outcome: outcome) }
+        if let log = LineBatch.read(&fields) { settlement?.log = log }
+        return settlement
     }
 
     private static let error = JSONShape<JobError>.object { fields in
@@ -72,11 +73,16 @@ extension JSONShape where Output == String {
 }
 
 extension JSONShape where Output == [UInt8] {
-    /// Any JSON value, unchanged, within the size limit for results and progress.
-    static var shortSource: JSONShape {
+    /// The result of a job or a step.
+    static var result: JSONShape { source(bytesMax: JobLimits.resultBytesMax) }
+    /// Progress, or the data of a notification.
+    static var shortSource: JSONShape { source(bytesMax: JobLimits.shortResultBytesMax) }
+
+    /// Any JSON value, unchanged.
+    private static func source(bytesMax: Int) -> JSONShape {
         JSONShape { value, errors in
-            guard value.span.count <= JobLimits.resultBytesMax else {
-                let most = ByteSize.render(JobLimits.resultBytesMax)
+            guard value.span.count <= bytesMax else {
+                let most = ByteSize.render(bytesMax)
                 errors.add(.tooLong, at: value, "expected JSON of at most \(most), got \(value.span.count) bytes")
                 return nil
             }

@@ -47,7 +47,7 @@ enum MetricsHandlers {
             let readings = await LoopReading.gather(node)
             let families =
                 isOfCluster
-                ? await Metrics.of(node).figures(.application).families
+                ? await Metrics.of(node).figures([.application, .histograms]).families
                 : MetricFamily.merged([await node.services.gather(on: callerLoop)]).filter(\.isShown)
             answerPage(exchange, node, readings, families)
         }

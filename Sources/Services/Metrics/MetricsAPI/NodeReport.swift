@@ -22,6 +22,8 @@ struct NodeReport: Sendable {
         static let series = Parts(rawValue: 2)
         /// The metrics of the node's process, loops, routes and links, labelled by `node`.
         static let node = Parts(rawValue: 4)
+        /// They are long, and only the page of `/metrics` shows them.
+        static let histograms = Parts(rawValue: 8)
         static let application: Parts = [.users, .series]
         static let everything: Parts = [.application, .node]
     }

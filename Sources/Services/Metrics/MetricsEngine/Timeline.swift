@@ -46,7 +46,7 @@ package struct Timeline: Sendable {
         }
     }
 
-    package static let linesMax = 150
+    package static let linesMax = 250
     package static let step = Interval.seconds(10)
     package static let slotCount = 360
     private static let slotsPerMinute: UInt64 = 6

@@ -13,6 +13,7 @@ package final class LiveSettings: Sendable {
     private let stageOfZero = Atomic(MoveStage.moved.rawValue)
     private let stageOfSeven = Atomic(MoveStage.moved.rawValue)
     private let jobManifest = Atomic(false)
+    private let finish = Atomic(false)
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -75,6 +76,12 @@ package final class LiveSettings: Sendable {
 
     /// Whether gate 15 is known to be shut, so that the cluster keeps the defaults of job tables 11.
     package var awaitsTables12: Bool { sevenStage == .cache }
+
+    /// Whether gate 16 is known to be open.
+    package var isUpgradeFinished: Bool {
+        get { finish.load(ordering: .relaxed) }
+        set { finish.store(newValue, ordering: .relaxed) }
+    }
 
     /// The durable databases that have logs, in the order of their numbers.
     package var durableDatabases: [DatabaseID] {

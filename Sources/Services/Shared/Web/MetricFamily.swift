@@ -65,16 +65,38 @@ package struct MetricFamily: Sendable {
     package mutating func add(_ value: Double, _ labels: (String, String)...) {
         samples.append(Sample(labels: labels, value: .real(value)))
     }
+
+    /// For a histogram. Its buckets are samples whose last label is `le`, and its sum is the sample without that.
+    ///
+    /// - Parameter counts: of each bucket alone, and then of the values above all bounds.
+    package mutating func add(counts: [Int], upTo bounds: [Double], sum: Double, labels: [(String, String)]) {
+        var total = 0
+        for (count, bound) in zip(counts, bounds.map { "\($0)" } + ["+Inf"]) {
+            total += count
+            samples.append(Sample(labels: labels + [("le", bound)], value: .integer(total)))
+        }
+        samples.append(Sample(labels: labels, value: .real(sum)))
+    }
 }
 
 extension PrometheusText {
     package mutating func write(_ family: MetricFamily) {
         self.family(family.name, family.kind, family.help)
         for sample in family.samples {
-            switch sample.value {
-            case .integer(let value): self.sample(family.name, sample.labels, value)
-            case .real(let value): self.sample(family.name, sample.labels, value)
+            guard family.kind == .histogram else {
+                write(sample.value, as: family.name, sample.labels)
+                continue
             }
+            let bound = sample.labels.last.flatMap { $0.0 == "le" ? $0.1 : nil }
+            write(sample.value, as: family.name + (bound == nil ? "_sum" : "_bucket"), sample.labels)
+            if bound == "+Inf" { write(sample.value, as: family.name + "_count", sample.labels.dropLast()) }
+        }
+    }
+
+    private mutating func write(_ value: MetricFamily.Value, as name: String, _ labels: [(String, String)]) {
+        switch value {
+        case .integer(let value): sample(name, labels, value)
+        case .real(let value): sample(name, labels, value)
         }
     }
 }

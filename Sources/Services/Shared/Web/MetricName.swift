@@ -40,6 +40,8 @@ package enum MetricName {
     package static let durableKeys = "tribe_group_keys"
     package static let durablePrimary = "tribe_group_primary"
     package static let httpRequests = "tribe_http_requests_total"
+    package static let jobRecentRunSeconds = "tribe_job_recent_run_seconds"
+    package static let jobRecentWaitSeconds = "tribe_job_recent_wait_seconds"
     package static let jobs = "tribe_jobs"
     package static let jobsAutomationStalled = "tribe_jobs_automation_stalled"
     package static let jobsCompleted = "tribe_jobs_completed_total"

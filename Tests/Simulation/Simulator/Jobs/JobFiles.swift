@@ -85,7 +85,7 @@ extension JobDatabase {
         let present = try database.prepare("SELECT name FROM sqlite_schema").all { $0.text(0) }
         let tables = [
             "queues", "jobs", "bodies", "attempts", "plans", "limits", "keyed", "groups", "chunks", "steps",
-            "overrides", "waiting",
+            "overrides", "waiting", "logs",
         ]
         for source in ["entry, last_job FROM meta"] + tables.filter(present.contains).map({ "* FROM \($0)" }) {
             let select = try database.prepare("SELECT \(source)")

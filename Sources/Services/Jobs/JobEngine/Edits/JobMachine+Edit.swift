@@ -1,7 +1,7 @@
 import Reactor
 
 // An edit rewrites or deletes one row, and corrects the job's size. The job keeps its state and its place, so nothing
-// starts (job rule: edits). Edits are rare, so their statements are not kept.
+// starts (job rule: edits).
 
 extension JobMachine {
     private enum EditOutcome {
@@ -12,7 +12,9 @@ extension JobMachine {
     func perform(_ edit: JobEdit) throws(DatabaseError) -> JobAnswer {
         guard machineVersion >= .gates else { return .refused(.awaitsFinish) }
         guard var job = try findJob(edit.id) else { return .refused(.notFound) }
-        guard job.state != .leased, job.state != .completed else { return .refused(.runsOrHasCompleted) }
+        guard job.state != .leased, job.state != .completed || machineVersion >= .overrides else {
+            return .refused(.runsOrHasCompleted)
+        }
         let count = try editHistory(of: job)?.count ?? 0
         guard edit.expectedCount ?? count == count else { return .refused(.editedMeanwhile) }
         guard try automation.plan(of: job)?.message == nil else { return .refused(.editsMessage) }
@@ -24,13 +26,21 @@ extension JobMachine {
         case .done(let undo, let growth):
             revokeLostLease(of: &job, number: beginChange())
             try resize(&job, by: growth)
-            job.extras.insert(.edited)
+            try countEdit(of: &job)
             if edit.change.step != nil { job.extras.insert(.steps) }
             try tables.update(job)
-            let save = try database.prepare("INSERT OR REPLACE INTO edits VALUES (?, ?, ?)")
-            try save.bind(job.id.rawValue).bind(count + 1).bind(time).run()
             return .edited(count: count + 1, undo: undo)
         }
+    }
+
+    /// The caller writes the job's row.
+    func countEdit(of job: inout JobRow) throws(DatabaseError) {
+        if editCounting == nil {
+            editCounting = try database.prepare(
+                "INSERT INTO edits VALUES (?1, 1, ?2) ON CONFLICT (job) DO UPDATE SET count = count + 1, time = ?2")
+        }
+        try editCounting?.bind(job.id.rawValue).bind(time).run()
+        job.extras.insert(.edited)
     }
 
     func editHistory(of job: JobRow) throws(DatabaseError) -> EditHistory? {
@@ -50,7 +60,7 @@ extension JobMachine {
         if job.ending == .lost, job.token.rawValue != 0 { job.token = JobToken(rawValue: number) }
     }
 
-    /// A cancelled job's size is part of its queue's `settledBytes`.
+    /// A completed or cancelled job's size is part of its queue's `settledBytes`.
     private func resize(_ job: inout JobRow, by growth: Int) throws(DatabaseError) {
         let queueIndex = try queues.index(of: job.queue)
         try spared?.noteGrowth(of: job, by: growth)
@@ -106,6 +116,6 @@ extension JobMachine {
     private func hasRoom(in job: JobRow, forBytes growth: Int, isNewStep: Bool) throws(DatabaseError) -> Bool {
         let totals = try steps.totals(of: job.id)
         return (!isNewStep || totals.count < JobLimits.stepsMax)
-            && (growth <= 0 || totals.bytes + growth <= JobLimits.stepBytesMax)
+            && (growth <= 0 || totals.bytes + growth <= stepBytesMax)
     }
 }

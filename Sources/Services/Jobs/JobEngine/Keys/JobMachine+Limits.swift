@@ -80,13 +80,18 @@ extension JobMachine {
 
     /// For a lease that has done no work: it counts against neither the queue's rate nor the key's (job rule: refunds).
     func refundLease(of job: JobRow) throws(DatabaseError) {
-        // Once the start has left the window, the refund would cancel a later one.
-        func counts(against rate: JobRate) -> Bool { machineVersion < .overrides || job.startedAt + rate.per >= time }
-        if let rate = automation.rules[job.queue]?.limit.rate, counts(against: rate) {
+        // The refund must not cancel a later start, if this one has left the window or began under another rate.
+        func counts(against rate: JobRate, setAt: WallTime?) -> Bool {
+            machineVersion < .overrides || (job.startedAt + rate.per >= time && setAt ?? .zero <= job.startedAt)
+        }
+        if let setup = automation.rules.rows[job.queue]?.setup, let rate = setup.rules.limit.rate,
+            counts(against: rate, setAt: setup.updatedAt)
+        {
             try automation.rules.changeWindow(of: job.queue) { $0.refund(1, leasedAt: job.startedAt, of: rate) }
         }
         guard job.extras.contains(.limit), case let key = try automation.keys.key(of: job),
-            var row = try automation.keys.row(of: key), let rate = row.inForce.rate, counts(against: rate)
+            var row = try automation.keys.row(of: key), let rate = row.inForce.rate,
+            counts(against: rate, setAt: row.override?.changedAt)
         else { return }
         row.window.refund(try automation.keys.cost(of: job.id), leasedAt: job.startedAt, of: rate)
         try automation.keys.set(row, of: key)

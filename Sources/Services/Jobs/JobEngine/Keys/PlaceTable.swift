@@ -10,6 +10,8 @@ final class PlaceTable {
     private let insertJob: Statement
     private let updateJob: Statement
     private let clearPlace: Statement
+    private let countReturn: Statement
+    private let selectSince: Statement
     private let updateTurn: Statement
     private let selectCost: Statement
     private let sumExtraCosts: Statement
@@ -25,9 +27,16 @@ final class PlaceTable {
         updateJob = try database.prepare(
             """
             UPDATE keyed SET state = ?1, type = ?2, turn = ?3, since = ?4, place = iif(?5, coalesce(place, ?6), NULL),
+                returns = returns * ?5,
                 rank = iif(?6 IS NULL, 0, ?7 | (coalesce(place, ?6) & \(1 << JobRank.timeBits - 1))) WHERE id = ?8
             """)
-        clearPlace = try database.prepare("UPDATE keyed SET place = NULL WHERE id = ?")
+        clearPlace = try database.prepare("UPDATE keyed SET place = NULL, returns = 0 WHERE id = ?")
+        countReturn = try database.prepare(
+            """
+            UPDATE keyed SET place = iif(returns + 1 < \(JobLimits.returnsMax), place, NULL),
+                returns = iif(returns + 1 < \(JobLimits.returnsMax), returns + 1, 0) WHERE id = ?
+            """)
+        selectSince = try database.prepare("SELECT since FROM keyed WHERE id = ?")
         updateTurn = try database.prepare("UPDATE keyed SET turn = ? WHERE id = ?")
         selectCost = try database.prepare("SELECT cost FROM keyed WHERE id = ?")
 
@@ -72,6 +81,10 @@ final class PlaceTable {
     /// The job takes a new place when it next falls due.
     func giveUpPlace(of job: JobRow) throws(DatabaseError) { try clearPlace.bind(job.id.rawValue).run() }
 
+    /// For a job that will run again after a failure or a wait. One that polls would otherwise stay ahead for ever, and
+    /// spend the whole rate of its key.
+    func noteReturn(of job: JobRow) throws(DatabaseError) { try countReturn.bind(job.id.rawValue).run() }
+
     /// For a job that stays ready while another of its key starts in its turn.
     func giveTurn(_ turn: UInt64, to job: JobRow) throws(DatabaseError) {
         try updateTurn.bind(turn).bind(job.id.rawValue).run()
@@ -86,6 +99,11 @@ final class PlaceTable {
     /// The costs of the key's ready jobs, of which there are `count`.
     func reservedCost(of key: KeyTable.Key, count: Int) throws(DatabaseError) -> Int {
         count == 0 ? 0 : max(0, count + (try sumExtraCosts.bind(key).first { $0.int(0) } ?? 0))
+    }
+
+    /// For a held job.
+    func heldSince(of job: JobRow) throws(DatabaseError) -> WallTime? {
+        try selectSince.bind(job.id.rawValue).first { $0.time(0) }
     }
 
     func heldSince(of key: KeyTable.Key) throws(DatabaseError) -> WallTime? {

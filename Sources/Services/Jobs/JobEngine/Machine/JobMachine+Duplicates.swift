@@ -55,6 +55,8 @@ extension JobMachine {
         // Notifications may come before the first run.
         if job.extras.contains(.steps) { job.size += try steps.totals(of: job.id).bytes }
         try tables.replacePayload(of: job.id, with: new.payload)
+        // An edit that was based on the old payload must be refused.
+        if machineVersion >= .overrides { try countEdit(of: &job) }
         try tables.update(job)
     }
 

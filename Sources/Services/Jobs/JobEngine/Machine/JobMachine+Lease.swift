@@ -64,9 +64,9 @@ extension JobMachine {
             countMax = jobs.count + min(room, min(request.max, JobLimits.jobsPerEntryMax) - jobs.count)
         }
 
-        mutating func append(_ job: LeasedJob) {
+        mutating func append(_ job: LeasedJob, stepBytes: Int) {
             jobs.append(job)
-            bytes += job.byteCount
+            bytes += job.byteCount + stepBytes
         }
     }
 
@@ -175,6 +175,7 @@ extension JobMachine {
             return try demote(&job)
         }
 
+        try noteWait(of: job)
         job.token = token
         job.ending = .running
         job.attempt += 1
@@ -188,7 +189,9 @@ extension JobMachine {
         if job.isPoisonSuspect { grant.suspectSince = time }
         try move(&job, to: .leased, at: time + job.leaseTime)
         try tables.update(job)
-        grant.append(try leased(job, payload))
+        // Its steps have been read too, for their checksums.
+        let stepBytes = machineVersion >= .overrides ? max(0, job.size - payload.count) : 0
+        grant.append(try leased(job, payload), stepBytes: stepBytes)
     }
 
     /// Cancels a job that must not run any more (job rules: debounce, expiry). Version 10 also puts off a suspect for
@@ -228,16 +231,14 @@ extension JobMachine {
             priority: job.head.priority, tags: job.head.tags)
         if machineVersion >= .safeDefaults {
             leased.terms.isPoisonSuspect = job.isPoisonSuspect
+            leased.terms.hasOffers = machineVersion >= .overrides
             if job.extras.contains(.ownTimeout) { leased.terms.timeout = job.head.timeout }
             if job.extras.contains(.limit), case let key = try automation.keys.key(of: job).name {
                 leased.terms.limitKey = KeyLimit.isSerial(key) ? nil : key
-                leased.terms.takesRefund = machineVersion >= .overrides
             }
         }
 
-        guard let rules = automation.rules[job.queue] else { return leased }
-        if rules.limit.rate != nil, machineVersion >= .overrides { leased.terms.takesRefund = true }
-        guard rules.isPushed else { return leased }
+        guard let rules = automation.rules[job.queue], rules.isPushed else { return leased }
         let plan = try automation.plan(of: job)
         let destination: PushOrder.Destination =
             plan?.message.map { .message($0) } ?? rules.target.map { .queue($0) } ?? .none

@@ -22,7 +22,9 @@ extension JobMachine {
         case .key(let key, let queue): return try figures(of: key, in: queue)
         case .keys(let asked): return try answer(asked)
         case .search(let asked): return try search(asked)
-        case .runTimes(let queue): return try runTimes(in: queue)
+        // The leader fills in what it has seen (job rule: times).
+        case .runTimes(let queue): return queues.index(of: queue) == nil ? .refused(.notFound) : .runTimes([])
+        case .log(let id, let start): return try log(of: id, from: start)
         case .durable(let call): return try perform(call)
         case .steps(let id): return try listSteps(of: id)
         case .suspect(let worker):
@@ -143,17 +145,16 @@ extension JobMachine {
         if let tag = filter.tag {
             return try notes.tagged(tag, before: before, max: max).map { JobPosition(rank: 0, id: $0) }
         }
-        guard let state = filter.state else {
+        guard filter.state != nil || filter.hasEndBounds else {
             let lowest = filter.from.map { $0 > .zero ? JobID(firstAfter: $0 - .milliseconds(1)) : .lowest } ?? .lowest
             guard let name = filter.queue else { return try lists.latest(max, before: before, from: lowest) }
             guard let queue = queues.index(of: name).map({ queues.rows[$0] }) else { return [] }
             return try lists.latest(max, before: before, from: lowest, in: isSmall(queue) ? queue.id : nil)
         }
-        if let queue = filter.queue {
-            guard let queueIndex = queues.index(of: queue) else { return [] }
-            return try lists.next(max, state, in: queues.rows[queueIndex].id, type: filter.indexedType, after: position)
-        }
-        return try mergedPositions(filter, state, after: position, max: max)
+        // Settled jobs are ranked by their end, and listed with the latest first.
+        let start = position ?? filter.endedBefore.map { JobPosition(rank: $0.milliseconds, id: .lowest) }
+        let found = try mergedPositions(filter, after: start, max: max)
+        return filter.endedAfter.map { end in found.filter { $0.rank >= end.milliseconds } } ?? found
     }
 
     /// Whether sorting the queue's ids for each page costs less than reading the other queues' jobs between them.
@@ -162,16 +163,19 @@ extension JobMachine {
         return count <= JobLists.sortedMax && 2 * count < queues.rows.reduce(0) { $1.counts.reduce($0, +) }
     }
 
-    /// The jobs of a state in all queues, in that state's order.
+    /// The jobs of the filter's state, or else of all settled states, in its queue or in all.
     private func mergedPositions(
-        _ filter: JobFilter, _ state: JobState, after position: JobPosition?, max: Int
+        _ filter: JobFilter, after position: JobPosition?, max: Int
     ) throws(DatabaseError) -> [JobPosition] {
         var found: [JobPosition] = []
-        for row in queues.rows where row[state] > 0 {
-            let more = try lists.next(max, state, in: row.id, type: filter.indexedType, after: position)
-            // Most queues have no job that sorts before those already found.
-            if let first = more.first, found.count == max, !filter.isInOrder(first, found[max - 1]) { continue }
-            found = Array((found + more).sorted(by: filter.isInOrder).prefix(max))
+        let rows = filter.queue.map { name in queues.index(of: name).map { [queues.rows[$0]] } ?? [] } ?? queues.rows
+        for state in filter.state.map({ [$0] }) ?? JobState.allCases.filter(\.isSettled) {
+            for row in rows where row[state] > 0 {
+                let more = try lists.next(max, state, in: row.id, type: filter.indexedType, after: position)
+                // Most queues have no job that sorts before those already found.
+                if let first = more.first, found.count == max, !filter.isInOrder(first, found[max - 1]) { continue }
+                found = found.isEmpty ? more : Array((found + more).sorted(by: filter.isInOrder).prefix(max))
+            }
         }
         return found
     }
@@ -180,9 +184,9 @@ extension JobMachine {
 extension JobFilter {
     /// Whether the matching jobs form one contiguous range of an index in each queue.
     var isOneRange: Bool {
-        guard key == nil else { return tag == nil && type == nil && from == nil && to == nil }
+        guard key == nil else { return tag == nil && type == nil && from == nil && to == nil && !hasEndBounds }
         return tag == nil && sequence == nil && type == indexedType
-            && (state == nil ? queue == nil : from == nil && to == nil)
+            && (state == nil && !hasEndBounds ? queue == nil : from == nil && to == nil)
     }
 
     /// The type, if `jobs_by_type` covers the state.
@@ -192,5 +196,10 @@ extension JobFilter {
         (queue == nil || queue == job.queue) && (state == nil || state == job.state)
             && (type == nil || type == job.type) && (tag.map(job.tags.contains) ?? true)
             && (from.map { job.enqueuedAt >= $0 } ?? true) && (to.map { job.enqueuedAt <= $0 } ?? true)
+            && (!hasEndBounds || hasEndedInPeriod(job))
+    }
+
+    private func hasEndedInPeriod(_ job: JobSummary) -> Bool {
+        job.state.isSettled && job.stateAt >= endedAfter ?? .zero && job.stateAt < endedBefore ?? .never
     }
 }

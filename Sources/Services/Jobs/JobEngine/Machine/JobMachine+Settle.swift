@@ -9,6 +9,7 @@ extension JobMachine {
     }
 
     func settle(_ settlement: Settlement) throws(DatabaseError) -> Settled {
+        if settlement.$log { try appendLog(settlement.log, of: settlement.id, settlement.token) }
         if try adjustHold(to: settlement) { return .cancelled }
         guard var job = try findJob(settlement.id) else { return .notFound }
         guard job.token == settlement.token, settlement.token.rawValue != 0 else { return .leaseLost }
@@ -31,7 +32,11 @@ extension JobMachine {
         case .extend(let lease, let progress): return try extend(&job, lease, progress)
         case .release(let delay, let reason, let refunds):
             // A run that has saved a step has done work, whatever its worker says.
-            if refunds, machineVersion >= .overrides, try !keepsPlace(job) { try refundLease(of: job) }
+            if refunds, machineVersion >= .overrides, try !keepsPlace(job) {
+                try refundLease(of: job)
+            } else if job.extras.contains(.limit), delay ?? .zero > .zero {
+                try automation.keys.places?.noteReturn(of: job)
+            }
             return try release(&job, delay, reason)
         case .postpone(let error, let wait):
             return try fail(&job, error, max(wait, job.head.wait(after: job.attempt, of: job.id)), false)
@@ -101,7 +106,9 @@ extension JobMachine {
             job.extras.insert(.notes)
             job.size += result.count
         }
-        try releaseKey(of: &job)
+        // With its debounce key, a rerun can tell whether a newer job has done its work since.
+        if machineVersion >= .overrides { try releaseUniqueKey(of: &job) } else { try releaseKey(of: &job) }
+        try noteRun(of: job)
         job.ending = .completed
         try move(&job, to: .completed, at: time)
         try tables.update(job)
@@ -130,6 +137,7 @@ extension JobMachine {
             if !job.extras.contains(.steps), try isOutdated(job) {
                 try discard(&job, as: .replaced)
             } else if try !expire(&job, ifLateAt: time + wait) {
+                if job.extras.contains(.limit) { try automation.keys.places?.noteReturn(of: job) }
                 try move(&job, to: .retrying, at: time + wait)
             }
             try followUp(job, error: error)
@@ -196,6 +204,7 @@ extension JobMachine {
 
     /// Records how the current attempt ended. The caller writes the job's row.
     func endAttempt(_ job: inout JobRow, _ ending: JobAttempt.Ending, _ error: JobError?) throws(DatabaseError) {
+        if ending != .lost { try noteRun(of: job) }
         job.ending = ending
         job.extras.insert(.attempts)
         let attempt = JobAttempt(

@@ -27,7 +27,7 @@ struct JobRow: Sendable {
     var extras: Extras = []
     var head: JobHead
 
-    /// Rows of other tables that go with the job, and the flags of versions 11 and 12.
+    /// Rows of other tables that go with the job, and the flags of versions 11 to 13.
     struct Extras: OptionSet, Sendable {
         let rawValue: UInt32
 
@@ -64,6 +64,8 @@ struct JobRow: Sendable {
         static let source = Extras(rawValue: 131_072)
         /// It has a row in `edits`.
         static let edited = Extras(rawValue: 262_144)
+        /// It has rows in `logs`.
+        static let logged = Extras(rawValue: 524_288)
 
         var isInFamily: Bool { !isDisjoint(with: [.child, .parent]) }
         /// Whether it can have a row in `spared`.

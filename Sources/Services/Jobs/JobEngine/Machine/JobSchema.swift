@@ -153,10 +153,13 @@ enum JobSchema {
         ALTER TABLE keyed ADD COLUMN place INTEGER;
         ALTER TABLE keyed ADD COLUMN since INTEGER;
         ALTER TABLE keyed ADD COLUMN cost INTEGER NOT NULL DEFAULT 1;
+        ALTER TABLE keyed ADD COLUMN returns INTEGER NOT NULL DEFAULT 0;
         UPDATE keyed SET place = nullif(rank & 0xFFFFFFFFFFFF, 0),
             since = iif(state = 2 AND rank != 0, rank & 0xFFFFFFFFFFFF, (SELECT time FROM meta)) WHERE state IN (1, 2);
         CREATE INDEX keyed_by_wait ON keyed (queue, key, since) WHERE state = 2;
         CREATE INDEX keyed_by_cost ON keyed (queue, key, cost, state) WHERE state = 1 AND cost != 1;
+        UPDATE sequences SET cause = 2
+            WHERE since IS NOT NULL AND cause = 1 AND (SELECT state FROM keyed WHERE id = job) = 2;
         CREATE TABLE waiting (
             queue INTEGER NOT NULL, key TEXT NOT NULL, count INTEGER NOT NULL, PRIMARY KEY (queue, key)) WITHOUT ROWID;
         INSERT INTO waiting
@@ -164,6 +167,10 @@ enum JobSchema {
         INSERT INTO waiting SELECT queue, '', sum(count) FROM (
             SELECT queue, count FROM waiting
             UNION ALL SELECT queue, 1 FROM sequences WHERE cause = 3 AND since IS NOT NULL) GROUP BY queue;
+        CREATE TABLE logs (
+            job INTEGER NOT NULL, number INTEGER NOT NULL, count INTEGER NOT NULL, bytes_before INTEGER NOT NULL,
+            size INTEGER NOT NULL, token INTEGER NOT NULL, lease_end INTEGER NOT NULL, attempt INTEGER NOT NULL,
+            started INTEGER NOT NULL, checksum INTEGER NOT NULL, lines BLOB NOT NULL, UNIQUE (job, number));
         """,
     ]
 

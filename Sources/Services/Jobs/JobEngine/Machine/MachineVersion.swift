@@ -24,7 +24,8 @@ package enum MachineVersion: Int, Comparable, CaseIterable, Sendable {
     /// Adds rules for jobs that wait in line (job rules: implicit sequences, cancellation holds, purges, coalesced
     /// ticks).
     case gates
-    /// Adds rules for limit keys (job rules: overrides, places, costs, refunds, stalled keys).
+    /// Adds rules for limit keys (job rules: overrides, places, costs, refunds, stalled keys), logs, larger steps and
+    /// reruns of completed jobs.
     case overrides
 
     package static let latest = overrides

@@ -14,7 +14,7 @@ struct QueueRow {
     var retention: JobRetention?
     /// By `JobState.rawValue`.
     var counts = [Int](repeating: 0, count: JobState.allCases.count)
-    /// Payloads and results of completed and cancelled jobs.
+    /// Payloads, results, steps and logs of completed and cancelled jobs.
     var settledBytes = 0
     var enqueued = 0
     var completed = 0

@@ -128,6 +128,7 @@ extension JobDatabase {
         results.ready = try machine.takeReady()
         results.dropped = exchange(&machine.dropped, with: [])
         results.ended = exchange(&machine.ended, with: [])
+        results.samples = exchange(&machine.samples, with: [])
         results.status = try status()
         return results
     }

@@ -36,6 +36,7 @@ package struct JobResults: Sendable {
     package var ready: [ReadyJobs] = []
     package var dropped: [DroppedJob] = []
     package var ended: [JobID] = []
+    package var samples: [TimeSample] = []
     /// The index of a queue that has jobs to drop.
     package var retentionCursor: Int?
     /// `next` is where the next checksum should begin.

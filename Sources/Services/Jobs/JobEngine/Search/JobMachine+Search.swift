@@ -53,20 +53,6 @@ extension JobMachine {
         let start = text.unicodeScalars.prefix(JobLimits.listedErrorLengthMax)
         return start.endIndex == text.endIndex ? text : String(start) + "…"
     }
-
-    /// The run times of the most recently completed jobs, by type. They are read from the table, so the figures survive
-    /// a failover.
-    func runTimes(in queue: String) throws(DatabaseError) -> JobAnswer {
-        guard let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
-        let latest = try lists.next(
-            JobLimits.rowsPerPageMax, .completed, in: queues.rows[queueIndex].id, type: nil, after: nil)
-        var times: [String: [Interval]] = [:]
-        for position in latest {
-            let job = try namedJob(position.id)
-            times[job.type, default: []].append(job.stateAt.since(job.startedAt))
-        }
-        return .runTimes(times.map(RunTimes.init).sorted { $0.type < $1.type })
-    }
 }
 
 extension JobError {

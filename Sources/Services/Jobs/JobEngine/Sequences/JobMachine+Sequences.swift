@@ -42,8 +42,20 @@ extension JobMachine {
             if state == .retrying || state == .scheduled { sequences.touched.add(key) }
         } else if blocks || job.state == .dead {
             sequences.touched.add(key)
-        } else if let state, (state == .scheduled) != (job.state == .scheduled) {
-            try sequences.noteCause(SequenceTable.Cause(state), of: job.id, at: time)
+        } else if let state {
+            try noteCause(ofFirst: job, in: state, sequences)
+        }
+    }
+
+    private func noteCause(ofFirst job: JobRow, in state: JobState, _ sequences: SequenceTable) throws(DatabaseError) {
+        let wasHeld = sequences.isHeldByKey(job, in: job.state)
+        let isHeld = sequences.isHeldByKey(job, in: state)
+        let cause = isHeld ? .scheduled : SequenceTable.Cause(state)
+        if (state == .scheduled) != (job.state == .scheduled) {
+            try sequences.noteCause(cause, of: job.id, at: time)
+        } else if wasHeld != isHeld {
+            let since = wasHeld ? try automation.keys.places?.heldSince(of: job) : nil
+            try sequences.noteCause(cause, of: job.id, excused: time.since(since ?? time), at: time)
         }
     }
 
@@ -115,9 +127,7 @@ extension JobMachine {
     func addSequenceFigures(of queue: QueueRow, to figures: inout QueueFigures) throws(DatabaseError) {
         guard let sequences, queue[.held] > 0 || queue[.dead] > 0 else { return }
         func since(_ cause: SequenceTable.Cause) throws(DatabaseError) -> WallTime? {
-            guard machineVersion < .overrides || cause == .dead else {
-                return try oldestUnpaused(in: queue.id, for: cause, sequences)
-            }
+            if cause == .implicit, machineVersion >= .overrides { return try oldestUnpaused(in: queue.id, sequences) }
             return try sequences.oldest(1, in: queue.id, for: cause).first.map { WallTime(milliseconds: $0.rank) }
         }
         // A first job could not run during a pause.
@@ -127,17 +137,15 @@ extension JobMachine {
         figures.blockedSequences = try sequences.blockedCount(in: queue.id, max: JobLimits.rowsPerPageMax)
     }
 
-    /// The start of the longest wait, without the time for which the key of a sequence's first job was paused. It looks
-    /// at the thousand oldest waits at most.
-    private func oldestUnpaused(
-        in queue: QueueID, for cause: SequenceTable.Cause, _ sequences: SequenceTable
-    ) throws(DatabaseError) -> WallTime? {
+    /// The start of the longest wait in an implicit sequence, without the time for which the key of its first job was
+    /// paused. It looks at the thousand oldest waits at most.
+    private func oldestUnpaused(in queue: QueueID, _ sequences: SequenceTable) throws(DatabaseError) -> WallTime? {
         var oldest: WallTime?
-        for position in try sequences.oldest(JobLimits.rowsPerPageMax, in: queue, for: cause) {
+        for position in try sequences.oldest(JobLimits.rowsPerPageMax, in: queue, for: .implicit) {
             let since = WallTime(milliseconds: position.rank)
             guard since < oldest ?? .never else { break }
             var first = try namedJob(position.id)
-            if cause == .implicit, let key = first.sequenceKey, let id = try sequences.jobs(1, of: key).first?.id {
+            if let key = first.sequenceKey, let id = try sequences.jobs(1, of: key).first?.id {
                 first = try namedJob(id)
             }
             if let unpaused = try unpausedSince(first) { oldest = min(max(since, unpaused), oldest ?? .never) }

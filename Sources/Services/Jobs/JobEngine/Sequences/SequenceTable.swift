@@ -12,7 +12,8 @@ final class SequenceTable {
     /// Why a sequence waits, most urgent first.
     enum Cause: Int, CaseIterable {
         case dead, unfinished
-        /// Its first job has a delay or is in a wait between steps, as the application has asked.
+        /// Its first job has a delay or is in a wait between steps, as the application has asked. Since version 13, it
+        /// may also wait for its limit key, which has an alert of its own.
         case scheduled
         /// The row is of an implicit sequence.
         case implicit
@@ -36,6 +37,7 @@ final class SequenceTable {
     private let countJobs: Statement
     private let updateWait: Statement
     private let updateCause: Statement
+    private let shiftWait: Statement
     private let selectOldest: Statement
     private let countBlocked: Statement
     private let countWaiting: Statement
@@ -68,6 +70,8 @@ final class SequenceTable {
             """)
         updateCause = try database.prepare(
             "UPDATE sequences SET cause = ?, since = max(since, ?) WHERE job = ? AND since IS NOT NULL")
+        shiftWait = try database.prepare(
+            "UPDATE sequences SET cause = ?, since = max(since, min(since + ?, ?)) WHERE job = ? AND since IS NOT NULL")
         selectOldest = try database.prepare("SELECT since, job \(waiting) AND cause = ? ORDER BY since, job LIMIT ?")
         countBlocked = try database.prepare("SELECT count(*) FROM (SELECT 1 \(waiting) AND cause = 0 LIMIT ?)")
         countWaiting = try database.prepare(
@@ -124,8 +128,20 @@ final class SequenceTable {
     ///
     /// - Parameter second: the job behind `first`, if there is one.
     func noteWait(behind first: JobRow, of second: JobRow?, at time: WallTime) throws(DatabaseError) {
+        let cause = isHeldByKey(first, in: first.state) ? .scheduled : Cause(first.state)
         let since = first.state == .dead ? first.stateAt : second.map { max($0.stateAt, time) }
-        try updateWait.bind(Cause(first.state).rawValue).bind(since).bind(first.id.rawValue).run()
+        try updateWait.bind(cause.rawValue).bind(since).bind(first.id.rawValue).run()
+    }
+
+    /// Always false before version 13.
+    func isHeldByKey(_ first: JobRow, in state: JobState) -> Bool {
+        state == .held && first.extras.contains(.limit) && waitingCounts != nil
+    }
+
+    /// Changes the cause, and leaves the `excused` time out of the wait so far. A job with a key is held before each
+    /// attempt, so a wait that began anew then would never show a first job that keeps failing.
+    func noteCause(_ cause: Cause, of first: JobID, excused: Interval, at time: WallTime) throws(DatabaseError) {
+        try shiftWait.bind(cause.rawValue).bind(excused).bind(time).bind(first.rawValue).run()
     }
 
     func noteCause(_ cause: Cause, of first: JobID, at time: WallTime) throws(DatabaseError) {

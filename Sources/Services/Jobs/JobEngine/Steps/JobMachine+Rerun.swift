@@ -12,9 +12,9 @@ extension JobMachine {
     /// Finds the step with this name and all later ones. Notifications stay, because nobody would send them again. Nor
     /// can a rerun begin at one: it may have come before steps that its wait follows.
     func planRerun(of job: JobRow, from name: String) throws(DatabaseError) -> RerunPlan {
-        guard job.state != .leased, job.state != .completed, job.state.isSettled || machineVersion >= .gates else {
-            return .refuse(.conflict)
-        }
+        guard job.state != .leased, job.state != .completed || machineVersion >= .overrides,
+            job.state.isSettled || machineVersion >= .gates
+        else { return .refuse(.conflict) }
         let rows = try steps.all(of: job.id)
         guard try !hasDamagedSteps(job.id), rows.allSatisfy(\.isSound) else { return .refuse(.damagedSteps) }
         let first = rows.first { $0.step.isNamed(name) && !$0.step.isNotification }

@@ -5,7 +5,8 @@ import Reactor
 
 extension JobMachine {
     func perform(_ request: StepRequest) throws(DatabaseError) -> JobAnswer {
-        switch request.action {
+        if request.$log, let token = request.action.token { try appendLog(request.log, of: request.id, token) }
+        return switch request.action {
         case .save(let token, let result): try save(request.name, result, of: request.id, token)
         case .wait(let token, let start): try beginWait(request, until: dueTime(of: start), token)
         case .notify(let result): try deliverEvent(request.name, result, of: request.id)
@@ -95,7 +96,7 @@ extension JobMachine {
         } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }),
             !isLate(earliest, for: deadline, in: job)
         {
-            guard Self.repeatedBytes(in: waits) < JobLimits.stepBytesMax else { return .refused(.tooManySteps) }
+            guard Self.repeatedBytes(in: waits) < JobLimits.olderStepBytesMax else { return .refused(.tooManySteps) }
             step.end(by: earliest.name, at: time)
         } else if deadline <= time {
             step.end(by: nil, at: time)
@@ -165,7 +166,7 @@ extension JobMachine {
         let growth = step.size - (old?.step.size ?? 0)
         let totals = try steps.totals(of: job.id)
         // A join that has begun always gets its counts, since nobody could be told of a refusal.
-        let hasRoom = totals.bytes + growth <= JobLimits.stepBytesMax || (old != nil && (step.isJoin || growth == 0))
+        let hasRoom = totals.bytes + growth <= stepBytesMax || (old != nil && (step.isJoin || growth == 0))
         guard old != nil || totals.count < JobLimits.stepsMax, hasRoom else { return .refused(.tooManySteps) }
         if isProgress { try noteSuccess(of: job) }
         let number = beginChange()

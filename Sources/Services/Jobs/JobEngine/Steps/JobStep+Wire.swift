@@ -12,11 +12,17 @@ extension StepRequest {
         case wait = 2
         case notify = 3
         case spawn = 4
+        /// Lines of the log, and then one of the others.
+        case log = 5
     }
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(text: name)
+        if let log {
+            writer.append(Kind.log.rawValue)
+            log.write(to: &writer)
+        }
         switch action {
         case .save(let token, let result):
             writer.append(Kind.save.rawValue)
@@ -41,8 +47,12 @@ extension StepRequest {
     init(reading reader: inout WireReader, hasEvents: Bool) throws(WireError) {
         let id = try reader.jobID()
         let name = try reader.text()
+        var kind = try reader.word(Kind.self)
+        let log = kind == .log ? try LineBatch(reading: &reader) : nil
+        if log != nil { kind = try reader.word() }
         let action: Action =
-            switch try reader.word(Kind.self) {
+            switch kind {
+            case .log: throw WireError.invalid
             case .save: .save(JobToken(rawValue: try reader.number()), result: try reader.optionalData())
             case .wait: .wait(JobToken(rawValue: try reader.number()), until: try NewJob.Start(reading: &reader))
             case .notify: .notify(result: try reader.optionalData())
@@ -52,6 +62,7 @@ extension StepRequest {
                     queue: try reader.optionalText())
             }
         self.init(id: id, name: name, action)
+        if let log { self.log = log }
         guard hasEvents else { return }
         events = try reader.events()
         guard case .wait = action, !events.isEmpty else { throw .invalid }

@@ -82,6 +82,14 @@ package struct StepRequest: Hashable, Sendable {
         case notify(result: [UInt8]?)
         /// Like `save`, and enqueues the jobs as children. `queue`: the queue that they name, if any.
         case spawn(JobToken, jobs: [NewJob], queue: String?)
+
+        /// Nil unless a worker sends it.
+        var token: JobToken? {
+            switch self {
+            case .save(let token, _), .wait(let token, _), .spawn(let token, _, _): token
+            case .notify: nil
+            }
+        }
     }
 
     package let id: JobID
@@ -89,6 +97,7 @@ package struct StepRequest: Hashable, Sendable {
     package var action: Action
     /// For a wait: see `JobStep.events`. They need version 6 of the tables.
     package var events: [String]
+    @Boxed package var log: LineBatch?
 
     package init(id: JobID, name: String, _ action: Action, events: [String] = []) {
         self.id = id

@@ -36,6 +36,7 @@ extension JobSalvage {
         for table in ["edits", "forgotten"] where machineVersion >= .gates {
             try new.execute("DELETE FROM \(table) WHERE job NOT IN (SELECT id FROM jobs)")
         }
+        if machineVersion >= .overrides { try Self.repairLogs(of: copy.machine) }
         if !partialTables.isDisjoint(with: ["keys", "jobs"]) { try Self.spareJobsWithoutKeys(in: copy.machine) }
         try repairSteps(of: copy.machine)
         damage = try JobDamage(in: new)
@@ -58,7 +59,7 @@ extension JobSalvage {
         let introduced: [(MachineVersion, [String])] = [
             (.automation, ["rules", "plans", "suspension", "schedules"]), (.durableDatabases, ["groups", "chunks"]),
             (.steps, ["steps"]), (.families, ["families"]), (.gates, ["holds", "edits", "forgotten"]),
-            (.overrides, ["overrides"]),
+            (.overrides, ["overrides", "logs"]),
         ]
         let version = try JobSchema.evidentVersion(of: old)
         let tables =
@@ -153,6 +154,19 @@ extension JobSalvage {
     private mutating func pause(_ id: Int, _ name: String, in new: Database) throws(DatabaseError) {
         try new.prepare("UPDATE queues SET paused = 1 WHERE id = ?").bind(id).run()
         if !pausedQueues.contains(name) { pausedQueues.append(name) }
+    }
+
+    /// Call it after the queues' bytes have been counted anew.
+    private static func repairLogs(of machine: JobMachine) throws(DatabaseError) {
+        let logged = "FROM jobs WHERE extras & \(JobRow.Extras.logged.rawValue)"
+        try machine.database.execute("DELETE FROM logs WHERE job NOT IN (SELECT id \(logged))")
+        let add = try machine.database.prepare("UPDATE queues SET settled_bytes = settled_bytes + ? WHERE id = ?")
+        for id in try machine.database.prepare("SELECT id \(logged)").all({ JobID(rawValue: $0.uint(0)) }) {
+            guard let job = try machine.tables.job(id), case let bytes = try machine.retainedLogBytes(of: job),
+                bytes <= 2 * JobLimits.logBytesMax
+            else { continue }
+            try add.bind(bytes).bind(job.queue.rawValue).run()
+        }
     }
 
     /// A job whose debounce key is lost would look superseded, and be cancelled.

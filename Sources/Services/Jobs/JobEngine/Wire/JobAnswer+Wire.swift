@@ -44,6 +44,7 @@ extension JobAnswer {
         case keys = 31
         /// One of the two kinds of queues, and then what each says of its held jobs.
         case queuesWithHeld = 32
+        case log = 33
     }
 
     package var bytes: [UInt8] {
@@ -56,7 +57,7 @@ extension JobAnswer {
     package var byteCount: Int {
         switch self {
         case .leased(let jobs): jobs.reduce(256) { $0 + 256 + $1.payload.count }
-        case .job(let details): 1_024 + details.payload.count
+        case .job(let details): 1_024 + details.payload.count + (details.result?.count ?? 0)
         case .filePart(let part): 256 + part.bytes.count
         case .durable(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
         case .edited(_, let undo): 1_024 + (undo.json?.count ?? 0)
@@ -69,12 +70,7 @@ extension JobAnswer {
     package func write(to writer: inout WireWriter) {
         writer.append(Self.format)
         switch self {
-        case .enqueued(let jobs):
-            writer.append(Kind.enqueued.rawValue)
-            writer.append(list: jobs) { writer, job in
-                writer.append(job.id.rawValue)
-                writer.append(job.isDuplicate)
-            }
+        case .enqueued(let jobs): Self.write(jobs, to: &writer)
         case .leased(let jobs): Self.write(jobs, to: &writer)
         case .settled(let outcomes):
             writer.append(Kind.settled.rawValue)
@@ -129,9 +125,20 @@ extension JobAnswer {
         case .keys(let page):
             writer.append(Kind.keys.rawValue)
             page.write(to: &writer)
+        case .log(let page):
+            writer.append(Kind.log.rawValue)
+            page.write(to: &writer)
         case .fence(let id):
             writer.append(Kind.fence.rawValue)
             writer.append(id.rawValue)
+        }
+    }
+
+    private static func write(_ jobs: [Enqueued], to writer: inout WireWriter) {
+        writer.append(Kind.enqueued.rawValue)
+        writer.append(list: jobs) { writer, job in
+            writer.append(job.id.rawValue)
+            writer.append(job.isDuplicate)
         }
     }
 
@@ -301,6 +308,7 @@ extension JobAnswer {
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .sequences: self = .sequences(try SequenceOverview(reading: &reader))
         case .fence: self = .fence(try reader.jobID())
+        case .log: self = .log(try LinePage(reading: &reader))
         case .keys: self = .keys(try KeyPage(reading: &reader))
         case .durable: self = .durable(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))

@@ -35,19 +35,19 @@ extension LeasedJob {
 extension LeasedJob.Terms {
     /// These share a byte, so terms from before version 13 keep their layout.
     private static let suspectBit: UInt8 = 1
-    private static let refundBit: UInt8 = 2
+    private static let offerBit: UInt8 = 2
 
     func write(to writer: inout WireWriter) {
-        writer.append((isPoisonSuspect ? Self.suspectBit : 0) | (takesRefund ? Self.refundBit : 0))
+        writer.append((isPoisonSuspect ? Self.suspectBit : 0) | (hasOffers ? Self.offerBit : 0))
         writer.append(optional: limitKey) { $0.append(text: $1) }
         writer.append(optional: timeout) { $0.append($1) }
     }
 
     init(reading reader: inout WireReader) throws(WireError) {
         let bits: UInt8 = try reader.number()
-        guard bits <= Self.suspectBit | Self.refundBit else { throw .invalid }
+        guard bits <= Self.suspectBit | Self.offerBit else { throw .invalid }
         isPoisonSuspect = bits & Self.suspectBit != 0
-        takesRefund = bits & Self.refundBit != 0
+        hasOffers = bits & Self.offerBit != 0
         limitKey = try reader.optionalText()
         timeout = try reader.optionalInterval()
     }

@@ -24,6 +24,7 @@ extension JobQuery {
         case ending = 14
         case sequences = 15
         case keys = 16
+        case log = 17
     }
 
     package var bytes: [UInt8] {
@@ -76,6 +77,10 @@ extension JobQuery {
         case .sequences(let queue):
             writer.append(Kind.sequences.rawValue)
             writer.append(text: queue)
+        case .log(let id, let start):
+            writer.append(Kind.log.rawValue)
+            writer.append(id.rawValue)
+            writer.append(count: start)
         case .keys(let query):
             writer.append(Kind.keys.rawValue)
             query.write(to: &writer)
@@ -105,6 +110,7 @@ extension JobQuery {
         case .suspect: self = .suspect(worker: try reader.text())
         case .ending: self = .ending(try reader.jobID())
         case .sequences: self = .sequences(queue: try reader.text())
+        case .log: self = .log(try reader.jobID(), from: try reader.count())
         case .keys: self = .keys(try KeyQuery(reading: &reader))
         }
         try reader.finish()
@@ -116,8 +122,14 @@ extension JobFilter {
     private static let sequenceMark: UInt8 = 2
     /// Likewise for a limit key, which takes the place of a sequence.
     private static let keyMark: UInt8 = 3
+    /// Comes before either, with the bounds of the end.
+    private static let endMark: UInt8 = 4
 
     func write(to writer: inout WireWriter) {
+        if hasEndBounds {
+            writer.append(Self.endMark)
+            for time in [endedAfter, endedBefore] { writer.append(optional: time) { $0.append($1) } }
+        }
         if let key {
             writer.append(Self.keyMark)
             writer.append(text: key)
@@ -132,7 +144,14 @@ extension JobFilter {
 
     init(reading reader: inout WireReader) throws(WireError) {
         self.init()
-        switch try reader.number(UInt8.self) {
+        var word: UInt8 = try reader.number()
+        if word == Self.endMark {
+            endedAfter = try reader.optionalTime()
+            endedBefore = try reader.optionalTime()
+            guard hasEndBounds else { throw .invalid }
+            word = try reader.number()
+        }
+        switch word {
         case 0: break
         case 1: queue = try reader.text()
         case Self.sequenceMark:

@@ -226,11 +226,17 @@ extension JobRetention {
 }
 
 extension Settlement {
-    private enum Word: UInt8 { case complete, fail, extend, release, postpone, giveBack, releaseWithReason, refund }
+    private enum Word: UInt8 {
+        case complete, fail, extend, release, postpone, giveBack, releaseWithReason, refund, log
+    }
 
     func write(to writer: inout WireWriter) {
         writer.append(id.rawValue)
         writer.append(token.rawValue)
+        if $log {
+            writer.append(Word.log.rawValue)
+            log?.write(to: &writer)
+        }
         switch outcome {
         case .complete(let result):
             writer.append(Word.complete.rawValue)
@@ -263,7 +269,11 @@ extension Settlement {
     init(reading reader: inout WireReader) throws(WireError) {
         id = try reader.jobID()
         token = JobToken(rawValue: try reader.number())
-        switch try reader.word(Word.self) {
+        var word = try reader.word(Word.self)
+        let log = word == .log ? try LineBatch(reading: &reader) : nil
+        if log != nil { word = try reader.word() }
+        switch word {
+        case .log: throw .invalid
         case .complete: outcome = .complete(result: try reader.optionalData())
         case .fail:
             let error = try JobError(reading: &reader)
@@ -278,6 +288,7 @@ extension Settlement {
         case .postpone: outcome = .postpone(try JobError(reading: &reader), atLeast: try reader.interval())
         case .giveBack: outcome = .giveBack
         }
+        if let log { self.log = log }
     }
 }
 

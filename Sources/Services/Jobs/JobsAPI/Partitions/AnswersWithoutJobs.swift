@@ -21,7 +21,7 @@ extension JobCommand {
 extension JobQuery {
     var answerWithoutJobs: JobAnswer {
         switch self {
-        case .job, .queue, .key, .keys, .runTimes, .steps, .sequences: .refused(.notFound)
+        case .job, .queue, .key, .keys, .runTimes, .steps, .sequences, .log: .refused(.notFound)
         case .suspect: .changed(count: 0, hasMore: false)
         case .ending: .hasEnded
         case .schedules: .schedules([])

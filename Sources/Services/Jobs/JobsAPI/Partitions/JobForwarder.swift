@@ -114,10 +114,10 @@ extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
         var work = work
-        // A lease from another node may have offered refunds before this one has heard of the finish. A refused
-        // settlement would run its job again.
-        if held.isUpgradeFinished != true, case .command(.settle(let settlements), let id) = work {
-            work = .command(.settle(settlements.map(\.withoutRefund)), id: id)
+        // A lease from another node may have offered logs and refunds before this one has heard of the finish. A
+        // refused settlement would run its job again.
+        if held.isUpgradeFinished != true, case .command(let command, let id) = work {
+            work = .command(command.withoutLogs(keepsRefunds: false), id: id)
         }
 
         let index = Int(partition.rawValue)

@@ -170,7 +170,14 @@ actor QueuePartition: LoopActor {
 
     nonisolated func ask(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         let completion = LoopBound(completion, on: loop)
-        assumeIsolated { $0.answer(query, completion: completion.value) }
+        assumeIsolated { partition in
+            guard case .runTimes(let queue) = query else {
+                return partition.answer(query, completion: completion.value)
+            }
+            partition.answer(query) { [host = partition.host] answer in
+                completion.value(answer == .runTimes([]) ? .runTimes(host.times.runTimes(in: queue)) : answer)
+            }
+        }
     }
 
     /// See `JobReplica.checkReadyJobs`.
@@ -343,6 +350,7 @@ extension QueuePartition {
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.leases?.wake(jobs)
             case .dropped(let jobs): report(jobs)
+            case .timed(let samples): for sample in samples { host.times.add(sample, at: loop.monotonicNow) }
             case .jobsEnded(let ids): for answer in watchers.take(for: ids) { answer(.hasEnded) }
             case .changed:
                 if !isLeader { expiries = ExpiryCounts() }

@@ -239,7 +239,7 @@ extension LeasedJob {
     /// Returns a job that no worker has seen.
     var givenBack: Settlement {
         Settlement(
-            id: id, token: token, outcome: terms.isPoisonSuspect || terms.takesRefund ? .giveBack : .release(after: nil)
+            id: id, token: token, outcome: terms.isPoisonSuspect || terms.hasOffers ? .giveBack : .release(after: nil)
         )
     }
 }

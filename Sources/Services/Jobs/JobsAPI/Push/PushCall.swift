@@ -17,6 +17,12 @@ struct PushCall: Sendable {
     /// A queue's target is set once by an admin, who can correct it. A message's URL comes from an application.
     var redirectsMax: Int { if case .message = order.destination { 3 } else { 0 } }
 
+    /// Nobody asks for the response to a QStash message, except through a callback.
+    private var resultBytesMax: Int {
+        if case .queue = order.destination, job.terms.hasOffers { return JobLimits.resultBytesMax }
+        return JobLimits.shortResultBytesMax
+    }
+
     /// Returns nil if the job has no destination.
     func request(_ keys: PushKeys, at now: WallTime) -> HTTPTransfer.Request? {
         var request: HTTPTransfer.Request
@@ -41,7 +47,7 @@ struct PushCall: Sendable {
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
         request.timeout = Int(min(order.timeout, JobRanges.lease.upperBound).milliseconds)
-        request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
+        request.bodyMax = isAnswerReported ? Self.reportedBytesMax : resultBytesMax
         // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.cutsLongBody = true
         return request
@@ -148,12 +154,7 @@ extension JobError {
     }
 
     /// Truncates one field of an error to the length that is stored.
-    static func cut(_ text: String) -> String {
-        guard text.utf8.count > JobLimits.errorBytesMax else { return text }
-        var end = text.utf8.index(text.startIndex, offsetBy: JobLimits.errorBytesMax)
-        while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
-        return String(text[..<end])
-    }
+    static func cut(_ text: String) -> String { text.cut(toBytes: JobLimits.errorBytesMax) }
 }
 
 extension PushTarget {

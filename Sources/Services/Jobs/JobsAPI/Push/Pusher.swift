@@ -262,9 +262,9 @@ extension Pusher {
 }
 
 extension Settlement {
-    /// True for a large response that is kept for a callback. A hundred of those would not fit into one log entry.
+    /// True for a large response. A hundred of those would not fit into one log entry.
     fileprivate var needsOwnEntry: Bool {
-        if case .complete(let result?) = outcome { result.count > JobLimits.resultBytesMax } else { false }
+        if case .complete(let result?) = outcome { result.count > JobLimits.shortResultBytesMax } else { false }
     }
 }
 

@@ -46,7 +46,7 @@ extension PushCall {
         case .failure(let failure): return .fail(JobError(failure), retryIn: delay, isFinal: false)
         case .success(let response) where response.isSuccess:
             // The request has limited the body already.
-            let bytesMax = isAnswerReported ? .max : JobLimits.resultBytesMax
+            let bytesMax = isAnswerReported ? .max : JobLimits.shortResultBytesMax
             return .complete(result: KeptResponse.json(of: response, bytesMax: bytesMax))
         case .success(let response):
             let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)

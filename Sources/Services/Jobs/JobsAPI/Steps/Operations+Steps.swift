@@ -17,13 +17,14 @@ extension Operation {
     static let saveStep = changingStep(
         "saveStep", "Save the result of a step",
         detail: "The first result stands. It renews the lease, and gives the job all its attempts again.",
-        [OpenAPIComponent.leaseToken, stepResult], problems: [.leaseLost, .jobCancelled])
+        [OpenAPIComponent.leaseToken, .optional("result", .any, "JSON of up to 1 MiB."), OpenAPIComponent.log],
+        problems: [.leaseLost, .jobCancelled])
 
     static let waitInJob = changingStep(
         "waitInJob", "Wait for a notification or a deadline",
         detail: "If the answer is waiting, the lease has ended, and the job is leased again when the wait is over.",
         [
-            OpenAPIComponent.leaseToken,
+            OpenAPIComponent.leaseToken, OpenAPIComponent.log,
             .optional("delay", .component(.duration), "How long to wait at most. A wait keeps its first deadline."),
             .optional("runAt", .formatted("date-time"), "The deadline, in place of a delay. One of the two is needed."),
             .optional("on", .array(.string), "1 to 16 other names. The earliest notification of any ends the wait."),
@@ -35,7 +36,7 @@ extension Operation {
         "spawnChildren", "Add children to a job",
         detail: "Saves a step whose result is their count. If that step exists, nothing is added.",
         [
-            OpenAPIComponent.leaseToken,
+            OpenAPIComponent.leaseToken, OpenAPIComponent.log,
             .required(
                 "jobs", .array(.component(.newJob)), "Up to 1,000 for its queue, without unique, debounce or replace."),
         ], headers: [.trace], problems: [.leaseLost, .jobCancelled])

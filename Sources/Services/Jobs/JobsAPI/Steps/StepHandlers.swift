@@ -20,7 +20,7 @@ enum StepHandlers {
     static let save: APIRoute.Handler = { service, exchange, body in
         handleStepRequest(JobExchange(service, exchange), body) { fields in
             let token = fields.required("token", .jobToken)
-            let result = readResult(&fields)
+            let result = readResult(&fields, .result)
             return token.map { .save($0, result: result) }
         }
     }
@@ -38,14 +38,18 @@ enum StepHandlers {
     }
 
     static let notify: APIRoute.Handler = { service, exchange, body in
-        handleStepRequest(JobExchange(service, exchange), body) { .notify(result: readResult(&$0)) }
+        handleStepRequest(JobExchange(service, exchange), body, isFromWorker: false) {
+            .notify(result: readResult(&$0))
+        }
     }
 
     static let spawn: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         let limits = JSONLimits(bytesMax: EnqueueHandlers.batchBodyMax(service.node))
+        var log: LineBatch?
         let found = exchange.readJSON(body, limits: limits) { fields -> (String, JobToken, [JobBody])? in
+            log = LineBatch.read(&fields)
             let name = fields.required("name", .jobName)
             let token = fields.required("token", .jobToken)
             let children = fields.required("jobs", .array(of: child, countMax: JobLimits.jobsPerEntryMax))
@@ -58,7 +62,9 @@ enum StepHandlers {
         JobTrace(of: exchange.head)?.attach(to: &children, as: .child)
         let queues = Set(children.map(\.queue)).subtracting([""])
         guard queues.count <= 1 else { return exchange.respond(Problem(JobRefusal.otherQueue)) }
-        run(StepRequest(id: id, name: name, .spawn(token, jobs: children.map(\.job), queue: queues.first)), call)
+        var request = StepRequest(id: id, name: name, .spawn(token, jobs: children.map(\.job), queue: queues.first))
+        request.log = log
+        run(request, call)
     }
 
     /// The queue is empty if the child names none.
@@ -83,22 +89,25 @@ enum StepHandlers {
     }
 
     /// Keeps an explicit JSON null, which is a valid result.
-    static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
+    static func readResult(_ fields: inout JSONFields, _ shape: JSONShape<[UInt8]> = .shortSource) -> [UInt8]? {
         let errors = fields.errors
         guard let value = fields.value("result") else { return nil }
-        return JSONShape.shortSource.read(value, errors)
+        return shape.read(value, errors)
     }
 
     private static func handleStepRequest(
-        _ call: JobExchange, _ body: Span<UInt8>, takesEvents: Bool = false,
+        _ call: JobExchange, _ body: Span<UInt8>, takesEvents: Bool = false, isFromWorker: Bool = true,
         _ readAction: (inout JSONFields) -> StepRequest.Action?
     ) {
         guard let id = call.jobInPath() else { return }
-        let request = call.exchange.readJSON(body) { fields -> StepRequest? in
+        let request = call.exchange.readJSON(body, limits: WorkerHandlers.reportLimits) { fields -> StepRequest? in
             let name = fields.required("name", .jobName)
             let events = takesEvents ? readEvents(&fields, of: name) : []
+            let log = isFromWorker ? LineBatch.read(&fields) : nil
             guard let action = readAction(&fields), let name else { return nil }
-            return StepRequest(id: id, name: name, action, events: events)
+            var request = StepRequest(id: id, name: name, action, events: events)
+            request.log = log
+            return request
         }
         if let request { run(request, call) }
     }

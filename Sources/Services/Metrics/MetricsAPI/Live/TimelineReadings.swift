@@ -21,7 +21,8 @@ struct TimelineReadings {
         let redis = redisRates.readings(of: traffic, members: figures.nodes.keys.map(\.text), at: wall)
         let jobs = jobRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)
         let expiries = expiryRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)
-        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobs + expiries
+        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + Self.ofJobTimes(figures) + jobs
+            + expiries
             + [Timeline.Reading("score", Double(health.score))]
     }
 
@@ -75,6 +76,16 @@ struct TimelineReadings {
             readings.append(Timeline.Reading("breaker:\(sample.labels[0].1)", severity, .highest))
         }
         return readings
+    }
+
+    /// Milliseconds, such as `runP95:mail`. Each queue has two quantiles of each.
+    private static func ofJobTimes(_ figures: ClusterFigures) -> [Timeline.Reading] {
+        [("wait", MetricName.jobRecentWaitSeconds), ("run", MetricName.jobRecentRunSeconds)].flatMap { kind, name in
+            figures.families.samples(of: name).prefix(2 * queuesMax).map { sample in
+                let quantile = sample.labels.last?.1 == "0.5" ? "Median" : "P95"
+                return Timeline.Reading("\(kind)\(quantile):\(sample.firstLabel)", sample.value.number * 1e3)
+            }
+        }
     }
 
     /// 2: refuses calls, 1: lets a few through, 0: lets all through.

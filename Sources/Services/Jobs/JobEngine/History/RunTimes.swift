@@ -1,6 +1,6 @@
 package import Reactor
 
-/// How long jobs of one type ran, from the lease to the completion, in milliseconds.
+/// How long jobs of one type ran, from the lease to the worker's report, in milliseconds.
 package struct RunTimes: Hashable, Sendable {
     package var type: String
     package var count: Int
