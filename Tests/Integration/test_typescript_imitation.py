@@ -78,8 +78,8 @@ def test_a_handler_is_told_of_its_job_and_its_result_is_kept(run: Run) -> None:
         const { state, attempt, maxAttempts, tags, result } = await tribe.getJob(id, { wait: 1 })
         return [state, attempt, maxAttempts, tags, ...result, await tribe.getJob('unknown')]""") == [
             "completed", 1, 20, ["t"], None,
-            ["attempt", "enqueuedAt", "id", "maxAttempts", "priority", "progress", "queue", "signal", "step", "tags",
-             "token", "type"], None]
+            ["attempt", "enqueuedAt", "id", "log", "maxAttempts", "priority", "progress", "queue", "signal", "step",
+             "tags", "token", "type"], None]
 
 
 def test_a_delayed_job_fails_until_it_is_dead(run: Run) -> None:

@@ -138,8 +138,8 @@ def test_a_cancelled_job_stops_at_its_step(run: Run) -> None:
 
 @pytest.mark.parametrize("mistake, words", [
     ("await step.run('a', () => { const loop = {}; return loop.loop = loop })", "cannot be encoded"),
-    ("await step.run('a', () => 'é'.repeat(40_000))", "64 KiB"),
-    ("for (let n = 0; n < 18; n++) await step.run(`${n}`, () => 'x'.repeat(60_000))", "'17' cannot be kept"),
+    ("await step.run('a', () => 'é'.repeat(600_000))", "1024 KiB"),
+    ("for (let n = 0; n < 5; n++) await step.run(`${n}`, () => 'x'.repeat(1_000_000))", "'4' cannot be kept"),
     ("await step.run('a', () => 1); await step.run('a', note('twice'))", "used twice"),
     ("await step.run('', note('nameless'))", "needs a name"),
     ("await step.waitFor('a', new Date(NaN))", "valid Date"),
@@ -258,7 +258,7 @@ def test_try_saves_the_failure_of_its_last_attempt(run: Run, work: str, options:
 
 
 @pytest.mark.parametrize("work", [
-    "return 'x'.repeat(70_000)", "return step.run('a', fail).catch(fail)", "throw { digest: 'NEXT_REDIRECT' }",
+    "return 'x'.repeat(1_100_000)", "return step.run('a', fail).catch(fail)", "throw { digest: 'NEXT_REDIRECT' }",
     "throw new tribe.TribeError('open', 0, 'breaker_open')"])
 def test_try_saves_only_failures_of_its_work(run: Run, work: str) -> None:
     assert run(f"""

@@ -45,7 +45,7 @@ export interface WorkOptions {
     timeout?: TimeSpan;
     /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
     isFailure?: (result: any) => boolean;
-    /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
+    /** Stores what the handler returns, up to 1 MiB of JSON, for `getJob`. */
     keepResult?: boolean;
     /** A job that meets an open breaker waits for it, and spends no attempt. Default: it fails. */
     waitsForBreakers?: boolean;
@@ -53,7 +53,7 @@ export interface WorkOptions {
      * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
      * not affected if it throws. Default: each failed attempt is logged.
      */
-    onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown;
+    onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress' | 'log'>) => unknown;
 }
 export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
@@ -100,6 +100,13 @@ export interface Job {
      * @example job.progress({ done: 40, of: 100 })
      */
     progress(value: unknown): void;
+    /**
+     * Adds a line to the job's log, for `getJobLog` and the dashboard. It never waits or throws. The text and the JSON of
+     * the fields may have 4 KiB each, and a job keeps its newest 64 KiB. The default level is `'info'`.
+     *
+     * @example job.log('asked the model', { tokens: 1200 })
+     */
+    log(text: string, fields?: unknown, level?: LogLevel): void;
 }
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 4xx or
@@ -299,6 +306,10 @@ export interface Tribe {
     getJob<Payload = unknown>(id: string, options?: {
         wait?: TimeSpan;
     }): Promise<JobDetails<Payload> | null>;
+    /** The lines of `job.log`; `null` if there is no such job. For only the new ones, pass the last `next` as `from`. */
+    getJobLog(id: string, options?: {
+        from?: number;
+    }): Promise<JobLog | null>;
     /**
      * Yields the matching jobs, and fetches them page by page. It throws if a part of the job store does not answer, so a
      * loop that ends has seen the whole list. In a job with steps, call it inside a step.
@@ -331,11 +342,11 @@ export interface Tribe {
     }): Promise<number>;
     /**
      * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-     * taken over, or whose sequence has gone on. With `from`, a job runs again from that step, unless it is running
-     * or has completed.
+     * taken over, or whose sequence has gone on. `completed` allows only the first of these. With `from`, a job that
+     * is not running runs again from that step.
      *
      * @example await retryJob(id, { force: true })
-     * @example await retryJob(id, { from: 'labelled' })
+     * @example await retryJob(id, { from: 'labelled', completed: true })
      */
     retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>;
     /**
@@ -348,7 +359,7 @@ export interface Tribe {
      */
     retryJob(id: string): Promise<boolean>;
     /**
-     * Replaces the payload or one step's result of a job that is neither running nor completed. It starts nothing, and no
+     * Replaces the payload or one step's result of a job that is not running. It starts nothing, and no
      * other step runs again. `{ step }` alone forgets that step.
      *
      * @example const { old } = await editJob(id, { step: 'commission', result: 520 })
@@ -613,6 +624,8 @@ export interface CancelOptions {
 }
 export interface RetryOptions {
     force?: boolean;
+    /** Also runs a job that has completed. Without `from`, that job only replays its saved steps. */
+    completed?: boolean;
     /** The name of a step that runs again, with all later ones. Notifications are kept. */
     from?: string;
     /** @deprecated The opposite of `force`. */
@@ -779,6 +792,10 @@ export interface JobFilter {
     sequence?: string | undefined;
     /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
     key?: string | undefined;
+    /** The jobs that ended at or after this time match. Text is an RFC 3339 time. */
+    endedAfter?: Date | string | undefined;
+    /** The jobs that ended before this time match. */
+    endedBefore?: Date | string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
 export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace' | 'progress' | 'startBy' | 'oneAtATime'> {
@@ -788,6 +805,33 @@ export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 
         class: string;
         message: string;
     } | null;
+}
+export declare type LogLevel = 'debug' | 'info' | 'warning' | 'error';
+/** What one call of `job.log` has left. */
+export interface LogLine {
+    /** An RFC 3339 time, by the worker's clock. */
+    time: string;
+    level: LogLevel;
+    text: string;
+    fields?: any;
+    /** The step that was running. */
+    step?: string;
+    /** The text has lost its end, or the fields were left out. */
+    cut?: boolean;
+}
+/** What `getJobLog` returns. */
+export interface JobLog {
+    /** Oldest first. `number` counts from 0, with the dropped lines. `startedAt`: when the line's run began. */
+    lines: (LogLine & {
+        number: number;
+        attempt: number;
+        startedAt: string;
+    })[];
+    /** The `from` for the lines that come later. */
+    next: number;
+    /** How many lines of the whole log are gone. */
+    dropped: number;
+    state: JobDetails['state'];
 }
 /**
  * Runs one PostgreSQL statement with the parameters `$1`, `$2` and so on. It gives the rows, or `{ rows }`.
@@ -878,7 +922,7 @@ export interface Steps {
      * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
      * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
      *
-     * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+     * Results travel as JSON, up to 1 MiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
      *
      * @example const payment = await step.run('charge', key => charge(booking, key))
      */
@@ -968,6 +1012,12 @@ export interface TestOptions {
 export interface TestTribe {
     /** The jobs that wait now, due or not, oldest first. */
     readonly jobs: TestJob[];
+    /** The lines of `job.log`, job by job. `id` and `type` are the job's. */
+    readonly logs: (LogLine & {
+        id: string;
+        type: string;
+        attempt: number;
+    })[];
     /** They are recorded, and never tick. */
     readonly schedules: TestSchedule[];
     /** The published events, oldest first, with their data as a page gets it. */
@@ -1084,6 +1134,7 @@ export declare const receive: Tribe['receive'];
 export declare const schedule: Tribe['schedule'];
 export declare const unschedule: Tribe['unschedule'];
 export declare const getJob: Tribe['getJob'];
+export declare const getJobLog: Tribe['getJobLog'];
 export declare const listJobs: Tribe['listJobs'];
 export declare const cancelJob: Tribe['cancelJob'];
 export declare const cancelJobs: Tribe['cancelJobs'];

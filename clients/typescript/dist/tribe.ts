@@ -50,7 +50,7 @@ export interface WorkOptions {
   timeout?: TimeSpan
   /** Whether a value that the handler returned is a failed attempt. Default: see `Handler`. */
   isFailure?: (result: any) => boolean
-  /** Stores what the handler returns, up to 64 KiB of JSON, for `getJob`. */
+  /** Stores what the handler returns, up to 1 MiB of JSON, for `getJob`. */
   keepResult?: boolean
   /** A job that meets an open breaker waits for it, and spends no attempt. Default: it fails. */
   waitsForBreakers?: boolean
@@ -58,7 +58,7 @@ export interface WorkOptions {
    * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
    * not affected if it throws. Default: each failed attempt is logged.
    */
-  onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress'>) => unknown
+  onError?: (error: any, job: Omit<Job, 'signal' | 'step' | 'progress' | 'log'>) => unknown
 }
 
 export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
@@ -110,6 +110,13 @@ export interface Job {
    * @example job.progress({ done: 40, of: 100 })
    */
   progress(value: unknown): void
+  /**
+   * Adds a line to the job's log, for `getJobLog` and the dashboard. It never waits or throws. The text and the JSON of
+   * the fields may have 4 KiB each, and a job keeps its newest 64 KiB. The default level is `'info'`.
+   *
+   * @example job.log('asked the model', { tokens: 1200 })
+   */
+  log(text: string, fields?: unknown, level?: LogLevel): void
 }
 
 /**
@@ -296,6 +303,8 @@ export interface Tribe {
   unschedule(id: string, options?: { queue?: string }): Promise<boolean>
   /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
   getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
+  /** The lines of `job.log`; `null` if there is no such job. For only the new ones, pass the last `next` as `from`. */
+  getJobLog(id: string, options?: { from?: number }): Promise<JobLog | null>
   /**
    * Yields the matching jobs, and fetches them page by page. It throws if a part of the job store does not answer, so a
    * loop that ends has seen the whole list. In a job with steps, call it inside a step.
@@ -324,11 +333,11 @@ export interface Tribe {
   cancelJobs(jobs: { tag: string; queue?: string; children?: boolean }): Promise<number>
   /**
    * With `force`, also reruns a completed job, ends a wait as if its time were up, and runs a job that a newer one has
-   * taken over, or whose sequence has gone on. With `from`, a job runs again from that step, unless it is running
-   * or has completed.
+   * taken over, or whose sequence has gone on. `completed` allows only the first of these. With `from`, a job that
+   * is not running runs again from that step.
    *
    * @example await retryJob(id, { force: true })
-   * @example await retryJob(id, { from: 'labelled' })
+   * @example await retryJob(id, { from: 'labelled', completed: true })
    */
   retryJob(id: string, options: RetryOptions | undefined): Promise<boolean>
   /**
@@ -341,7 +350,7 @@ export interface Tribe {
    */
   retryJob(id: string): Promise<boolean>
   /**
-   * Replaces the payload or one step's result of a job that is neither running nor completed. It starts nothing, and no
+   * Replaces the payload or one step's result of a job that is not running. It starts nothing, and no
    * other step runs again. `{ step }` alone forgets that step.
    *
    * @example const { old } = await editJob(id, { step: 'commission', result: 520 })
@@ -597,6 +606,8 @@ export interface CancelOptions {
 
 export interface RetryOptions {
   force?: boolean
+  /** Also runs a job that has completed. Without `from`, that job only replays its saved steps. */
+  completed?: boolean
   /** The name of a step that runs again, with all later ones. Notifications are kept. */
   from?: string
   /** @deprecated The opposite of `force`. */
@@ -740,6 +751,10 @@ export interface JobFilter {
   sequence?: string | undefined
   /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
   key?: string | undefined
+  /** The jobs that ended at or after this time match. Text is an RFC 3339 time. */
+  endedAfter?: Date | string | undefined
+  /** The jobs that ended before this time match. */
+  endedBefore?: Date | string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
@@ -748,6 +763,32 @@ export interface ListedJob<Payload = unknown>
   tags: string[]
   /** Null unless the job is dead or retrying. */
   lastError: { class: string; message: string } | null
+}
+
+export type LogLevel = 'debug' | 'info' | 'warning' | 'error'
+
+/** What one call of `job.log` has left. */
+export interface LogLine {
+  /** An RFC 3339 time, by the worker's clock. */
+  time: string
+  level: LogLevel
+  text: string
+  fields?: any
+  /** The step that was running. */
+  step?: string
+  /** The text has lost its end, or the fields were left out. */
+  cut?: boolean
+}
+
+/** What `getJobLog` returns. */
+export interface JobLog {
+  /** Oldest first. `number` counts from 0, with the dropped lines. `startedAt`: when the line's run began. */
+  lines: (LogLine & { number: number; attempt: number; startedAt: string })[]
+  /** The `from` for the lines that come later. */
+  next: number
+  /** How many lines of the whole log are gone. */
+  dropped: number
+  state: JobDetails['state']
 }
 
 /**
@@ -832,7 +873,7 @@ export interface Steps {
    * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
    * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
    *
-   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   * Results travel as JSON, up to 1 MiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
    *
    * @example const payment = await step.run('charge', key => charge(booking, key))
    */
@@ -921,6 +962,8 @@ export interface TestOptions {
 export interface TestTribe {
   /** The jobs that wait now, due or not, oldest first. */
   readonly jobs: TestJob[]
+  /** The lines of `job.log`, job by job. `id` and `type` are the job's. */
+  readonly logs: (LogLine & { id: string; type: string; attempt: number })[]
   /** They are recorded, and never tick. */
   readonly schedules: TestSchedule[]
   /** The published events, oldest first, with their data as a page gets it. */
@@ -1227,6 +1270,9 @@ function plainJSON(value: unknown): string | undefined {
     return JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)
   }
 }
+
+const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
+  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
 
 // ---- Failures, as libraries report them ----
 
@@ -3578,8 +3624,8 @@ function settlerOver(postOnce: (path: string, content: object) => Promise<any>):
 // A result that cannot be kept is no reason to do the job again. A mark takes its place, so that no reader concludes
 // that the handler returned nothing. The Python client has the same mark.
 
-/** Bytes of a result that a node keeps, for a job or a step. */
-const resultMax = 65_536
+/** Bytes of progress and of a notification. It also limits the results of a lease that has no `resultMax`. */
+const smallValueMax = 65_536
 
 interface DroppedResult {
   $tribe: 'dropped'
@@ -3604,7 +3650,7 @@ const dropResultFor = (error: unknown, warn: (text: string) => void): DroppedRes
   dropResult({ reason: shortened(describe(error).message, 200) }, warn)
 
 /** The result that a node is to store for the value that a handler has returned. */
-function storedResultOf(value: unknown, warn: (text: string) => void): unknown {
+function storedResultOf(value: unknown, resultMax: number, warn: (text: string) => void): unknown {
   try {
     const text = plainJSON(value) ?? 'null'
     const bytes = new TextEncoder().encode(text).length
@@ -3673,7 +3719,7 @@ const waitEventsMax = 16
 /** Children that one step can spawn. */
 const spawnJobsMax = 1000
 
-const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key']
+const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key', 'endedAfter', 'endedBefore']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -3809,12 +3855,13 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
 }
 
 /** Like a node, it takes `safe` as the opposite of `force`. */
-function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; from: string | undefined } {
+function retryOptionsOf(options: RetryOptions | undefined) {
   const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
-  const { force, from } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force from')
+  const given = typeof options === 'object' ? rest : options
+  const { force, completed, from } = optionsOf('retryJob', given, 'force completed from')
   if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
   if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
-  return { force: force ?? safe === false, from }
+  return { force: force ?? safe === false, completed, from }
 }
 
 /** The last arguments of `schedule`: a type, a payload and options, or a prepared job and options. */
@@ -4051,7 +4098,7 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
       }
       const given = Object.entries(filter).filter(([, value]) => value !== undefined)
       const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
-        .map(([name, value]) => `${name}=${segment(value)}`).join('&')
+        .map(([name, value]) => `${name}=${segment(value instanceof Date ? value.toJSON() : value)}`).join('&')
 
       // Such a list is in the order of a time that changes, so a job that the caller retries can join its end again.
       const seen = filter.state ? new Set<string>() : undefined
@@ -4091,15 +4138,16 @@ function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasOutage }
     },
 
     async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
-      const { force, from } = retryOptionsOf(options)
+      const { force, completed, from } = retryOptionsOf(options)
       const job = id ? await askAbout(id, '') : null
       // A node answers these with a conflict, which below means that the job has changed meanwhile.
       if (!job || job.state === 'leased' || job.behind) return false
-      if (from !== undefined && job.state === 'completed') return false
+      if (from !== undefined && job.state === 'completed' && !force && !completed) return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: stateTimeIn(job) }, from }
-      const path = `/v1/jobs/${segment(id)}/retry${force ? '?force=true' : ''}`
+      const query = queryOf({ force: force || undefined, completed: completed || undefined })
+      const path = `/v1/jobs/${segment(id)}/retry${query}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false
@@ -4396,9 +4444,13 @@ interface JobSlot {
   guardedCalls: number
 }
 
+interface ContextStorage<Value> {
+  getStore(): Value | undefined
+  run<Result>(value: Value, work: () => Result): Result
+}
+
 interface JobContext {
-  /** Undefined: the runtime has no `AsyncLocalStorage`. */
-  storage: { getStore(): JobSlot | undefined; run<Result>(slot: JobSlot, work: () => Result): Result } | undefined
+  storage: ContextStorage<JobSlot> | undefined
   /** The runs that are under way in this process. */
   running: Set<JobSlot>
 }
@@ -4407,9 +4459,10 @@ interface JobContext {
 const jobContextKey = Symbol.for('tribe.runningJobs')
 const jobContextHome = globalThis as unknown as Record<symbol, JobContext | undefined>
 
-function newJobContext(): JobContext {
+/** Undefined: the runtime has no `AsyncLocalStorage`. */
+function newStorage<Value>(): ContextStorage<Value> | undefined {
   const Storage = Object(globalThis).AsyncLocalStorage ?? builtinModule('async_hooks')?.AsyncLocalStorage
-  return { storage: Storage && new Storage(), running: new Set() }
+  return Storage && new Storage()
 }
 
 /**
@@ -4442,13 +4495,194 @@ function countGuardedCall(): () => void {
 
 /** Makes the slot's job the current one for all that `run` starts, until it ends. */
 async function runAsJob<Result>(slot: JobSlot, run: () => Promise<Result>): Promise<Result> {
-  const context = jobContextHome[jobContextKey] ??= newJobContext()
+  const context = jobContextHome[jobContextKey] ??= { storage: newStorage<JobSlot>(), running: new Set() }
   context.running.add(slot)
   try {
     return await (context.storage ? context.storage.run(slot, run) : run())
   } finally {
     context.running.delete(slot)
     slot.job = undefined
+  }
+}
+
+// ---- The log of a run ----
+//
+// Lines are numbered within their lease, and a node ignores the numbers that it has. So every request may carry all
+// lines that no answer has confirmed yet. The oldest make way for new ones, and a node counts the gap as dropped.
+
+/** Of the lines that a run buffers, and that a node takes at once. */
+const logBytesMax = 64 << 10
+/** Of a line's text, and of its fields. */
+const linePartBytesMax = 4 << 10
+const lineOverheadBytes = 16
+/** A node refuses a whole body that has more than 64 levels. */
+const fieldsDepthMax = 32
+const logLevels = ['debug', 'info', 'warning', 'error']
+
+/** The member `log` of a request. */
+interface LineBatch {
+  from: number
+  lines: LogLine[]
+}
+
+/** Its fields are JSON, so that the caller's later changes do not reach them. */
+type BufferedLine = Omit<LogLine, 'time' | 'fields'> & { time: number; fields: string | undefined; bytes: number }
+
+const byteCountOf = (text = ''): number =>
+  /[^\x00-\x7f]/.test(text) ? new TextEncoder().encode(text).length : text.length
+
+/** As a node counts them. `fields` is JSON. */
+const lineBytesOf = (text: string, fields: string | undefined, step: string | undefined): number =>
+  lineOverheadBytes + byteCountOf(text) + byteCountOf(fields) + byteCountOf(step)
+
+/** Valid text that fits a line. A long one is copied, since a slice would keep all of it in memory. */
+function lineTextOf(whole: string): string {
+  const text = shortened(whole, linePartBytesMax)
+  if (text.length === whole.length && byteCountOf(text) <= linePartBytesMax) return text
+  return new TextDecoder().decode(new TextEncoder().encode(text).subarray(0, linePartBytesMax), { stream: true })
+}
+
+/** Undefined: a node would not keep them, or would refuse the request. */
+function lineFieldsOf(fields: unknown): string | undefined {
+  try {
+    const text = JSON.stringify(fields, (_, each) =>
+      typeof each === 'bigint' || each instanceof Error ? `${each}` : each)
+    const hasHalfCharacter = /\\ud[89a-f]/.test(text)
+    if (hasHalfCharacter || byteCountOf(text) > linePartBytesMax) return undefined
+    return text.length > 2 * fieldsDepthMax && isDeeperThan(fieldsDepthMax, JSON.parse(text)) ? undefined : text
+  } catch {
+    return undefined
+  }
+}
+
+function bufferedLineOf(whole: string, givenFields: unknown, level: LogLevel, step: string | undefined): BufferedLine {
+  const text = lineTextOf(whole)
+  const fields = givenFields == null ? undefined : lineFieldsOf(givenFields)
+  const isCut = text.length < whole.length || givenFields != null && fields === undefined
+  return {
+    time: Date.now(), level: logLevels.includes(level) ? level : 'info', text, fields,
+    bytes: lineBytesOf(text, fields, step), ...step && { step }, ...isCut && { cut: true },
+  }
+}
+
+const sentLineOf = ({ time, fields, bytes, ...rest }: BufferedLine): LogLine =>
+  ({ time: new Date(time).toISOString(), ...rest, ...fields && { fields: JSON.parse(fields) } })
+
+/** Tells parallel steps apart. */
+let stepStorage: ContextStorage<{ log: RunLog; name: string }> | undefined
+
+class RunLog {
+  /** Called when `waitingSince` may have got a value. */
+  onWaiting = (): void => undefined
+
+  private isOpen: boolean
+  /** By number, from `first` on. */
+  private readonly lines = new Map<number, BufferedLine>()
+  private first = 0
+  /** No request has carried a line from this number on. */
+  private firstUnsent = 0
+  private bytes = 0
+  private since = 0
+  /** The saved steps that the handler has yet to pass. */
+  private replaysLeft = 0
+  private readonly workingSteps = new Set<string>()
+
+  /** Unless its lease accepts a log, a run keeps no line. */
+  constructor(isAccepted: boolean) {
+    this.isOpen = isAccepted
+  }
+
+  /** The handler's `job.log`. */
+  readonly add = (text: string, fields?: unknown, level: LogLevel = 'info'): void => {
+    if (!this.isOpen) return
+    let line: BufferedLine
+    try {
+      line = bufferedLineOf(String(text), fields, level, this.currentStep())
+    } catch {
+      return // Not every object can become text.
+    }
+
+    const wasEmpty = !this.lines.size
+    this.lines.set(this.first + this.lines.size, line)
+    this.bytes += line.bytes
+    while (this.bytes > logBytesMax) this.dropFirst()
+    if (!wasEmpty) return
+    this.since = clock()
+    this.onWaiting()
+  }
+
+  /** Since when lines have waited for a request. Infinity: there are none, or a replay may yet take them back. */
+  get waitingSince(): number {
+    return this.lines.size && !this.replaysLeft ? this.since : Infinity
+  }
+
+  /** The member for a request, if there are lines. */
+  member(): { log?: LineBatch } {
+    if (!this.lines.size) return {}
+    this.firstUnsent = this.first + this.lines.size
+    return { log: { from: this.first, lines: [...this.lines.values()].map(sentLineOf) } }
+  }
+
+  /** A node has answered the request with this member. */
+  confirm({ log }: { log?: LineBatch }): void {
+    if (!log) return
+    while (this.first < log.from + log.lines.length) this.dropFirst()
+    this.since = clock()
+  }
+
+  /** Ignores later lines. */
+  close(): void {
+    this.isOpen = false
+  }
+
+  /** The handler is going to pass this many steps that earlier runs have saved. */
+  expectReplays(count: number): void {
+    this.replaysLeft = count
+    this.onWaiting()
+  }
+
+  /** An earlier run has sent the lines so far. Their numbers are used again, so that they leave no gap. */
+  noteReplay(): void {
+    if (!this.replaysLeft) return
+    this.replaysLeft--
+    this.lines.clear()
+    this.bytes = 0
+    this.first = this.firstUnsent
+  }
+
+  /** Gives the step's name to the lines that `work` logs. */
+  async runStep<Value>(name: string, work: () => Value): Promise<Awaited<Value>> {
+    const storage = this.isOpen ? stepStorage ??= newStorage() : undefined
+    this.workingSteps.add(name)
+    try {
+      return await (storage ? storage.run({ log: this, name }, work) : work())
+    } finally {
+      this.workingSteps.delete(name)
+    }
+  }
+
+  /** Where the runtime cannot tell, only a step that works alone gets lines. */
+  private currentStep(): string | undefined {
+    if (!stepStorage) return this.workingSteps.size === 1 ? [...this.workingSteps][0] : undefined
+    const step = stepStorage.getStore()
+    return step?.log === this && this.workingSteps.has(step.name) ? step.name : undefined
+  }
+
+  private dropFirst(): void {
+    this.bytes -= this.lines.get(this.first)!.bytes
+    this.lines.delete(this.first++)
+  }
+}
+
+function logsOver({ insist }: JobRequests) {
+  return async function getJobLog(id: string, options: { from?: number } = {}): Promise<JobLog | null> {
+    checkOptions('getJobLog', options, 'from')
+    if (!id) return null
+    const path = `/v1/jobs/${segment(id)}/log?from=${segment(`${options.from ?? 0}`)}`
+    return insist(path, undefined, clock() + restartTime).catch(error => {
+      if (error?.status === 404) return null
+      throw error
+    })
   }
 }
 
@@ -4691,8 +4925,11 @@ interface RunSettings extends RunLimits {
   /** Makes the rule by which one request is given up. */
   newGiveUpRule(): (error: unknown) => boolean
   waitsForBreakers: boolean
+  /** Bytes of a step's result. */
+  resultMax: number
   controller: AbortController
   spans: StepSpans
+  log: RunLog
   insist: JobRequests['insist']
   warn(text: string): void
   /** Called when the function of a `step.try` starts. */
@@ -4714,6 +4951,9 @@ const stopped = Symbol('stopped')
 const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 'wait' : 'step'} '${name}'`
 
 const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
+
+/** Whether an earlier run got as far as this step. A notification may have come before its wait. */
+const wasReached = ({ state, runAt }: StoredStep): boolean => state !== 'notified' || runAt !== undefined
 
 /** A wait's deadline as a node takes it. Throws if it is invalid. */
 function deadlineOf(until: Deadline): { runAt: string } | { delay: string } {
@@ -4892,7 +5132,7 @@ class Run {
 
   private spawn(name: string, label: string, list: ChildList): Promise<{ count: number }> {
     return this.once(label, async () => {
-      const children = typeof list === 'function' ? await this.listChildren(list) : list
+      const children = typeof list === 'function' ? await this.listChildren(name, list) : list
       if (!Array.isArray(children) || children.length > spawnJobsMax) {
         this.discard(`The ${label} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)
       }
@@ -4905,8 +5145,8 @@ class Run {
     })
   }
 
-  private async listChildren(list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
-    const children = await list()
+  private async listChildren(name: string, list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
+    const children = await this.settings.log.runStep(name, list)
     const error = jobErrorOf(children)
     if (error) throw error
     this.checkNotCutShort()
@@ -4918,12 +5158,14 @@ class Run {
     const found = await this.find(label)
     const step = found ?? await this.start(label, perform)
     await this.order.turnOf(found?.place)
+    if (found) this.settings.log.noteReplay()
     return resultOf(step)
   }
 
   /** Starts a new step, unless it belongs to the next run. */
   private async start(label: string, perform: () => Promise<StoredStep>): Promise<StoredStep> {
     await this.order.afterReplay()
+    this.settings.log.expectReplays(0)
     const pause = this.end.maybePause()
     if (pause) await pause
     this.checkGoesOn()
@@ -4937,7 +5179,7 @@ class Run {
     let value: any
     try {
       value = await this.settings.spans.runStep(name, async () => {
-        const returned = await work(`${this.settings.id}:${segment(name)}`)
+        const returned = await this.settings.log.runStep(name, () => work(`${this.settings.id}:${segment(name)}`))
         const error = jobErrorOf(returned)
         if (error) throw error
         return returned
@@ -4973,8 +5215,9 @@ class Run {
 
   private async save(name: string, label: string, value: unknown, onSaved?: () => void): Promise<StoredStep> {
     const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
+    const { resultMax } = this.settings
     if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
-      this.discard(`The result of the ${label} has more than 64 KiB`)
+      this.discard(`The result of the ${label} has more than ${resultMax >> 10} KiB`)
     }
     return this.store('step', label, { name, result }, onSaved)
   }
@@ -5017,6 +5260,7 @@ class Run {
     const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
+    if (found && wasReached(found)) this.settings.log.noteReplay()
     // Only a node can tell whether a notification came before the date. It then stores the date with its verdict.
     const needsVerdict = found?.state === 'notified' && !found.runAt && !cause && 'runAt' in deadline
     if (found && found.state !== 'waiting' && !needsVerdict) return found
@@ -5038,8 +5282,10 @@ class Run {
       this.fail(new TribeError(message, 0, 'no_lease'))
       throw stopped
     }
-    this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
-      new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }])))
+    this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) => {
+      this.settings.log.expectReplays(steps.filter(wasReached).length)
+      return new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }]))
+    })
     const stored = await this.stored
     if (stored.has(label)) return stored.get(label)
 
@@ -5050,11 +5296,15 @@ class Run {
 
   /** Keeps trying, because a step that is not saved runs again. Once a request is given up, later ones get one try. */
   private async ask(route: StepRoute, label: string, content?: object): Promise<any> {
-    const { id, token, controller, insist, newGiveUpRule, warn } = this.settings
+    const { id, token, controller, log, insist, newGiveUpRule, warn } = this.settings
     const deadline = this.hasLostTrack ? 0 : Infinity
     const question = { headers: route === 'children' ? traceHeader() : {}, isLasting: newGiveUpRule() }
+    const lines = content ? log.member() : {}
     try {
-      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
+      const body = content && { token, ...content, ...lines }
+      const answer = await insist(`/v1/jobs/${segment(id)}/${route}`, body, deadline, question)
+      log.confirm(lines)
+      return answer
     } catch (error) {
       if (awaitsUpgrade(error)) {
         warn(`a step is refused (${describe(error).message}); its job tries again each minute`)
@@ -5102,6 +5352,8 @@ class Run {
 //
 // Only the newest value counts, so a handler may report as often as it likes. One request is under way at a time, or an
 // older value could overtake a newer one. A report that is not kept never fails a job.
+//
+// The lines of the log share these requests. They cause one only if no other request has taken them for an interval.
 
 /** Milliseconds from the start of one request to that of the next. */
 const progressInterval = 1000
@@ -5109,7 +5361,9 @@ const progressInterval = 1000
 interface ProgressSettings {
   /** Without an interval, no timer is set. */
   interval: number
-  send(value: unknown): Promise<unknown>
+  log: RunLog
+  /** `report` has `progress`, `log` or both. */
+  send(report: object): Promise<unknown>
   /** A node has answered that the job is cancelled, or is no longer this run's. */
   onLeaseEnd(): void
   warn(text: string, topic: string): void
@@ -5120,12 +5374,14 @@ class ProgressReports {
   /** The JSON of the newest value, unless that has been sent. */
   private unsent: string | undefined
   private sending: Promise<void> | undefined
+  private readonly startedAt = clock()
   private sentAt = -Infinity
   private timer: Timer | undefined
   private hasEnded = false
 
   constructor(settings: ProgressSettings) {
     this.settings = settings
+    settings.log.onWaiting = () => this.maybeSend()
   }
 
   /** The handler's `job.progress`. */
@@ -5133,7 +5389,7 @@ class ProgressReports {
     if (this.hasEnded) return
     try {
       const text = plainJSON(value) ?? 'null'
-      if (new TextEncoder().encode(text).length > resultMax) throw new Error('it has more than 64 KiB')
+      if (new TextEncoder().encode(text).length > smallValueMax) throw new Error('it has more than 64 KiB')
       this.unsent = text
     } catch (error) {
       return this.warnOfLoss(error)
@@ -5142,52 +5398,59 @@ class ProgressReports {
   }
 
   /** Sends the newest value without waiting for its turn. Undefined: there is nothing to wait for. */
-  flush(): Promise<void> | undefined {
-    if (this.sending) return this.sending.then(() => this.sendNow())
-    return this.sendNow()
+  flush(withLines = false): Promise<void> | undefined {
+    if (this.sending) return this.sending.then(() => this.sendNow(withLines))
+    return this.sendNow(withLines)
   }
 
-  /** Sends the last value, and ignores later ones. */
-  end(): Promise<void> | undefined {
+  /** Sends the last value, and ignores later values and lines. `withLines`: no settlement is going to take the log. */
+  end(withLines: boolean): Promise<void> | undefined {
     this.hasEnded = true
+    this.settings.log.close()
     stopTimer(this.timer)
-    return this.flush()
+    return this.flush(withLines)
   }
 
   private maybeSend(): void {
-    if (this.hasEnded || this.sending || this.unsent === undefined) return
-    const left = this.sentAt + this.settings.interval - clock()
-    if (left <= 0) return void this.sendNow()
+    const { interval, log } = this.settings
+    const linesSince = interval ? log.waitingSince : Infinity
+    if (this.hasEnded || this.sending || this.unsent === undefined && linesSince === Infinity) return
+    const left = Math.max(this.sentAt, this.unsent === undefined ? linesSince : -Infinity) + interval - clock()
+    // A run that has just begun may not know yet that it is a replay.
+    if (left <= 0) return void this.sendNow(linesSince < Infinity && clock() >= this.startedAt + interval)
     this.timer ??= after(left, () => {
       this.timer = undefined
       this.maybeSend()
     })
   }
 
-  private sendNow(): Promise<void> | undefined {
+  private sendNow(withLines: boolean): Promise<void> | undefined {
+    if (this.sending) return this.sending
     const text = this.unsent
-    if (this.sending || text === undefined) return this.sending
+    const lines = withLines ? this.settings.log.member() : {}
+    if (text === undefined && !lines.log) return undefined
     this.unsent = undefined
     this.sentAt = clock()
-    this.sending = this.deliver(text).then(() => {
+    this.sending = this.deliver(text, lines).then(() => {
       this.sending = undefined
       this.maybeSend()
     })
     return this.sending
   }
 
-  private async deliver(text: string): Promise<void> {
+  private async deliver(text: string | undefined, lines: { log?: LineBatch }): Promise<void> {
     try {
-      await this.settings.send(JSON.parse(text))
+      await this.settings.send({ ...text !== undefined && { progress: JSON.parse(text) }, ...lines })
     } catch (error) {
-      if (isPassing(error)) this.unsent ??= text
-      else if (!isLeaseOver(error)) this.warnOfLoss(error)
+      if (isPassing(error)) return void (this.unsent ??= text)
+      if (!isLeaseOver(error)) this.warnOfLoss(error, text === undefined ? 'log' : 'progress')
       else if (!this.hasEnded) this.settings.onLeaseEnd()
     }
+    this.settings.log.confirm(lines)
   }
 
-  private warnOfLoss(error: unknown): void {
-    this.settings.warn(`the progress of a job is not kept: ${describe(error).message}`, 'progress')
+  private warnOfLoss(error: unknown, subject = 'progress'): void {
+    this.settings.warn(`the ${subject} of a job is not kept: ${describe(error).message}`, subject)
   }
 }
 
@@ -5269,7 +5532,7 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
 
 // ---- Workers ----
 
-interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
+interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress' | 'log'> {
   queue: string
   maxAttempts: number
   payload: unknown
@@ -5278,6 +5541,8 @@ interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   timeout?: TimeSpan
   /** The further members that its node takes in a settlement. */
   accepts?: string[]
+  /** Bytes that its result, or a step's, may have. */
+  resultMax?: number
 }
 
 /** Options with times in milliseconds. */
@@ -5303,6 +5568,8 @@ interface Ending {
   error?: unknown
   /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
   attempt?: number
+  /** The lines that its settlement is to carry. */
+  log?: LineBatch
 }
 
 /** Runs a job that is leased, and reports how it ended. */
@@ -5336,9 +5603,14 @@ const signalProperty: PropertyDescriptor = {
   set(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
 }
 
+/** What an application sees of a lease, apart from its payload. */
+const leaseDetailsOf = ({ payload, accepts, resultMax, ...details }: LeasedJob) => details
+
+const resultMaxOf = (job: LeasedJob): number => job.resultMax ?? smallValueMax
+
 /** The second argument of a handler. */
-function handlerJobOf({ payload, accepts, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
-  const job = Object.assign(details, { step: run.step, progress: progress.report })
+function handlerJobOf(leased: LeasedJob, run: Run, progress: ProgressReports, log: RunLog): Job {
+  const job = Object.assign(leaseDetailsOf(leased), { step: run.step, progress: progress.report, log: log.add })
   Object.defineProperty(job, runKey, { value: run })
   return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
 }
@@ -5430,14 +5702,14 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   }
 
   /** The job of a test's `request` is in no queue, and has no token. */
-  function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
-    const send = async (progress: unknown): Promise<unknown> =>
-      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
-    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
+  function progressOf({ id, token }: LeasedJob, log: RunLog, onLeaseEnd: () => void): ProgressReports {
+    const send = async (report: object): Promise<unknown> =>
+      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, ...report }, 0, { patience: progressPatience })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, log, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { payload, accepts, ...details }: LeasedJob, { onError }: Plan): void {
-    if (onError) inBackground((async () => onError(error, details))())
+  function callOnError(error: unknown, job: LeasedJob, { onError }: Plan): void {
+    if (onError) inBackground((async () => onError(error, leaseDetailsOf(job)))())
   }
 
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
@@ -5445,12 +5717,13 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     return runInSpan(processSpanOf(job), async span => {
       const { waitsForBreakers = false, isWorkerEnding = () => false } = plan
       const spans = new StepSpans()
-      const progress = progressOf(job, () => run.noteLeaseEnd())
+      const log = new RunLog(Boolean(job.accepts?.includes('log')))
+      const progress = progressOf(job, log, () => run.noteLeaseEnd())
       const run: Run = new Run({
         id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token: job.token,
         timeout: Math.min(plan.timeout, inMilliseconds(job.timeout ?? Infinity, 'timeout')),
         waitsForBreakers, isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false,
-        controller, spans, insist, warn,
+        resultMax: resultMaxOf(job), controller, spans, log, insist, warn,
         newGiveUpRule: () => giveUpRule(plan),
         beginTry: name => hidden.beginStep(job.type, name),
         onSavedFailure: error => callOnError(error, job, plan),
@@ -5459,20 +5732,21 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
       const stopRenewing = plan.heartbeat?.(job, () => run.noteLeaseEnd())
       try {
-        const ending = await runHandler(job, plan, run, progress)
-        await progress.end()
+        const ending = await runHandler(job, plan, run, handlerJobOf(job, run, progress, log))
+        // The response to a push cannot carry lines.
+        const isSettled = plan.heartbeat ? ending.word !== 'wait' : ending.word === 'release' && !ending.error
+        await progress.end(!isSettled)
         const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
         await spans.endAll(failure)
         if (failure) span.fail(failure.error)
-        return ending
+        return Object.assign(ending, log.member())
       } finally {
         stopRenewing?.()
       }
     })
   }
 
-  async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
-    const given = handlerJobOf(job, run, progress)
+  async function runHandler(job: LeasedJob, plan: Plan, run: Run, given: Job): Promise<Ending> {
     const slot: JobSlot = { job: given, guardedCalls: 0 }
     guardResult(Object(job.payload).parent)
     try {
@@ -5482,7 +5756,8 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
-      return { word: 'complete', report: plan.keepResult ? { result: storedResultOf(stop.result, warn) } : {} }
+      const report = plan.keepResult ? { result: storedResultOf(stop.result, resultMaxOf(job), warn) } : {}
+      return { word: 'complete', report }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
@@ -5517,14 +5792,17 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
   /** Whether a node knows the ending. */
   async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
+    const { log, ...withoutLog } = ending
     const { word, report = {} } = ending
     if (word === 'wait') return true
-    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending) }
+    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending), log }
     try {
       await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      const plainer = [400, 413, 422].includes(Object(error).status) && plainerReport(report, error)
+      const isRefused = [400, 413, 422].includes(Object(error).status)
+      if (isRefused && log) return tell(job, withoutLog, plan)
+      const plainer = isRefused && plainerReport(report, error)
       if (plainer) return tell(job, { word, report: plainer }, plan)
       if (!isLeaseOver(error)) {
         const reason = `its ending was not noted: ${describe(error).message}`
@@ -6715,7 +6993,8 @@ const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'complete
 
 /** The filters of a request for many jobs. */
 function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent, sequence, key] = listFilters.map(name => query.get(name) ?? undefined)
+  const [queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore] =
+    listFilters.map(name => query.get(name) ?? undefined)
   const isNarrow = Boolean(tag || parent || sequence)
   const isValid = [queue, type, tag, sequence, key].every(name => name === undefined || isJobName(name))
     && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
@@ -6723,7 +7002,12 @@ function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
   if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
   if (key && (!queue || sequence)) throw new Refusal(422, 'invalid_parameter', 'key needs queue, and no sequence.')
-  return { queue, type, state, tag, parent, sequence, key }
+  const times = [endedAfter, endedBefore].filter(time => time !== undefined)
+  const isSettled = ['completed', 'dead', 'cancelled'].includes(state ?? 'completed')
+  if (times.some(time => !isSettled || Number.isNaN(timeOf(time)))) {
+    throw new Refusal(422, 'invalid_parameter', 'endedAfter and endedBefore need a time, and a settled state or none.')
+  }
+  return { queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore }
 }
 
 /** Milliseconds. */
@@ -6817,7 +7101,9 @@ function withoutTrace(job: NewJob): NewJob {
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
 /** A node's limit for one job. */
-const stepBytesMax = 1 << 20
+const stepBytesMax = 4 << 20
+/** Of the events' data that its waits repeat. */
+const repeatedBytesMax = 1 << 20
 
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
@@ -6830,7 +7116,8 @@ interface ImitatedStep extends StoredStep {
 
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
 
-const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+const tooManySteps = (): Refusal =>
+  new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 4 MiB of names and results.')
 
 const waitEndAt = (until: number): Pick<ImitatedStep, 'until' | 'runAt'> =>
   ({ until, runAt: new Date(until).toISOString() })
@@ -6859,7 +7146,7 @@ const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?
 function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
   nameRule(name, '/name')
-  if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
+  if (resultBytesOf(result) > smallValueMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
   return { name, result }
 }
 
@@ -6894,9 +7181,8 @@ class ImitatedSteps {
     const [earliest] = this.list().filter(event => isInTime(event) && on?.includes(event.name))
       .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
     // The list repeats an event's data for each wait that it has ended.
-    if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
-      throw tooManySteps()
-    }
+    const repeats = earliest ? this.list().filter(wait => wait.event) : []
+    if (repeats.reduce((sum, wait) => sum + resultBytesOf(wait.result), 0) >= repeatedBytesMax) throw tooManySteps()
 
     const state = until > now ? 'waiting' : 'elapsed'
     const step = this.put({ name, state, ...waitEndAt(until), ...on && { on }, ...children && { children } })
@@ -6987,6 +7273,39 @@ class ImitatedSteps {
     this.bytes = bytes
     this.steps.set(label, step)
     return step
+  }
+}
+
+// ---- The log of one job in the imitated node (docs/history.md) ----
+
+const storedBytesOf = ({ text, fields, step }: LogLine): number => lineBytesOf(text, JSON.stringify(fields), step)
+
+class ImitatedLog {
+  private readonly lines: JobLog['lines'] = []
+  private bytes = 0
+  private next = 0
+  /** `first`: the number that the lease's first line has in the whole log. */
+  private lease = { first: 0, attempt: 0, startedAt: '' }
+
+  beginLease(attempt: number, now: number): void {
+    this.lease = { first: this.next, attempt, startedAt: new Date(now).toISOString() }
+  }
+
+  append(batch: LineBatch | undefined): void {
+    const { first, ...run } = this.lease
+    batch?.lines.forEach((line, index) => {
+      const number = first + batch.from + index
+      if (number < this.next) return
+      this.lines.push({ number, ...run, ...line })
+      this.bytes += storedBytesOf(line)
+      this.next = number + 1
+    })
+    while (this.bytes > logBytesMax) this.bytes -= storedBytesOf(this.lines.shift()!)
+  }
+
+  page(from = 0): Omit<JobLog, 'state'> {
+    const lines = this.lines.filter(line => line.number >= from)
+    return { lines, next: this.next, dropped: this.next - this.lines.length }
   }
 }
 
@@ -7149,6 +7468,7 @@ interface StoredJob {
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
+  log: ImitatedLog
   parent?: StoredJob
   /** Set by its first spawn, even an empty one. */
   children?: StoredJob[]
@@ -7165,6 +7485,15 @@ interface StoredJob {
   progress?: unknown
   result?: unknown
 }
+
+/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
+let lastSerial = 0
+const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
+
+/** What every lease offers. */
+const leaseOffers = { accepts: ['log', 'refund'], resultMax: 1 << 20 }
+
+const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
@@ -7194,6 +7523,13 @@ const deadlineToStart = (job: StoredJob): number | undefined =>
 const yieldsToNewer = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+/** Without a bound, an unfinished job matches too. */
+function hasEndedWithin(job: StoredJob, start: string | undefined, end: string | undefined): boolean {
+  if (!start && !end) return true
+  const time = isUnfinished(job) ? NaN : job.finishedAt!
+  return (!start || time >= Date.parse(start)) && (!end || time < Date.parse(end))
+}
 
 /** Whether it waits for a worker, its time or its limit, and no longer for its sequence. */
 const isInLine = (job: StoredJob): boolean => job.state === 'waiting' && !job.isBehind
@@ -7263,6 +7599,9 @@ function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'
   const shownOptions = { ...options, ...ownTags?.length && { tags: ownTags } }
   return { type, payload: payloadOf({ payload, tags }), options: shownOptions }
 }
+
+const shownLines = ({ id, given, log }: StoredJob): TestTribe['logs'] =>
+  log.page().lines.map(({ number, startedAt, ...line }) => ({ id, type: given.type, ...line }))
 
 function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
   const { type, payload, options } = shownParts(withoutTrace(given))
@@ -7337,8 +7676,6 @@ class ImitatedKeys {
 
   noteEnd(job: StoredJob): void {
     if (job.given.unique?.until !== 'window' && !isBlocking(job)) this.freeUniqueKey(job)
-    const key = replaceKeyOf(job.queue, job.given)
-    if (key && job.state === 'completed' && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
   }
 
   /** Call it before the job waits again. A forced retry runs even an outdated payload. */
@@ -7804,13 +8141,10 @@ const attemptsShownMax = 10
 /** Milliseconds that `getJob` may wait. */
 const jobWaitMax = 60_000
 
-/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
-let lastSerial = 0
-const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
-
 interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
+  lines(): TestTribe['logs']
   /** Leases the job that is next among those of these types. Without `queue`, it may be in any. */
   leaseNext(types: string[], queue?: string): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
@@ -7868,7 +8202,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = dueTimeOf(given, enqueuedAt)
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt,
-      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(), log: new ImitatedLog(),
     }
     jobs.set(job.id, job)
     sequences.maybeJoin(job)
@@ -7955,9 +8289,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.keepsPlace = false
     job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
+    job.log.beginLease(job.attempt, now())
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({
-      ...fieldsOf(job), token: job.token, limitKey: limit?.key, accepts: ['refund'],
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key, ...leaseOffers,
       ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
     }))
   }
@@ -8024,13 +8359,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent, sequence, key } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
     const children = parent ? jobs.get(parent)?.children ?? [] : undefined
     // No child has a sequence.
     const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
-      && (!key || job.given.limit?.key === key)
+      && (!key || job.given.limit?.key === key) && hasEndedWithin(job, endedAfter, endedBefore)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
@@ -8044,8 +8379,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return { ...summaryOf(job), lastError, trace: undefined }
   }
 
-  function heldWith(token: string, id: string): StoredJob {
+  function heldWith(body: string, id: string): StoredJob {
+    const { token, log } = JSON.parse(body)
     const job = known(id)
+    if (job.token === token) job.log.append(log)
     const isCancelled = job.state === 'cancelled' && job.token === token
     if (isCancelled) throw new Refusal(409, 'job_cancelled', 'The job has been cancelled.')
     if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
@@ -8056,7 +8393,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
     const report = JSON.parse(body)
     if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
-    const job = heldWith(report.token, id)
+    const job = heldWith(body, id)
     noteOutcome(job, outcome, report)
     change(job, report)
     return answerWith(200, { state: stateOf(job) })
@@ -8073,8 +8410,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
-  function reasonToSpare(job: StoredJob, from: string | undefined): string | undefined {
-    if (job.state === 'completed') return 'The job has completed.'
+  function reasonToSpare(job: StoredJob, from: string | undefined, takesCompleted: boolean): string | undefined {
+    if (job.state === 'completed' && !takesCompleted) return 'The job has completed.'
     if (!from && isParkedOnWait(job)) return 'The job is in one of its waits.'
     if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
@@ -8095,8 +8432,6 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     for (const descendant of unfinished) cancel(descendant)
     return unfinished.length
   }
-
-  const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
     ...limits.routes,
@@ -8151,14 +8486,17 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
 
+    'GET /v1/jobs/*/log': ({ query }, id) =>
+      answerWith(200, { ...known(id).log.page(Number(query.get('from'))), state: stateOf(known(id)) }),
+
     'POST /v1/jobs/*/step'({ body }, id) {
-      const { token, name, result } = JSON.parse(body)
-      return answerWith(200, saveStep(heldWith(token, id), name, result).step)
+      const { name, result } = JSON.parse(body)
+      return answerWith(200, saveStep(heldWith(body, id), name, result).step)
     },
 
     'POST /v1/jobs/*/children'({ body, headers }, id) {
-      const { token, name, jobs: children } = JSON.parse(body)
-      const parent = heldWith(token, id)
+      const { name, jobs: children } = JSON.parse(body)
+      const parent = heldWith(body, id)
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
@@ -8167,8 +8505,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt, on, children } = JSON.parse(body)
-      const job = heldWith(token, id)
+      const { name, delay, runAt, on, children } = JSON.parse(body)
+      const job = heldWith(body, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
         : job.steps.wait(name, until, now(), { on })
@@ -8231,8 +8569,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { seen, from } = retryRequestOf(body)
       const job = known(id)
       if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (from && job.state === 'completed') throw wrongState()
-      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from)
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from, query.has('completed'))
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (from) job.steps.forgetFrom(from, Boolean(job.children))
@@ -8263,6 +8600,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     routes: Object.fromEntries(Object.entries(routes).map(
       ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
     waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
+    lines: () => [...jobs.values()].flatMap(shownLines),
     leaseNext(types, queue) {
       const job = nextDue(types, queue)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
@@ -8777,9 +9115,6 @@ const jobDepthMax = 64
 /** Begins the tag that finds a row's job. */
 const ownTagPrefix = 'outbox:'
 
-const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
-  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
-
 const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
 
 /** Throws a `TribeError` for a job that a node would refuse. */
@@ -8857,8 +9192,8 @@ function notificationRowOf(
 ): NewOutboxRow {
   if (!isJobName(name)) throw optionError('outbox.notify needs a name of 1 to 512 bytes without control characters')
   const content = { name, result: stepResultOf(data, warn, refuse) }
-  if (isDeeperThan(jobDepthMax, content) || utf8Of(JSON.stringify(content.result ?? null)).length > resultMax) {
-    throw optionError(`The data of a notification has up to ${resultMax} bytes, and ${jobDepthMax - 1} levels`)
+  if (isDeeperThan(jobDepthMax, content) || utf8Of(JSON.stringify(content.result ?? null)).length > smallValueMax) {
+    throw optionError(`The data of a notification has up to ${smallValueMax} bytes, and ${jobDepthMax - 1} levels`)
   }
   return taggedRowOf('notify', jobs, JSON.stringify(content))
 }
@@ -9630,6 +9965,7 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
 
   return {
     get jobs() { return inUse().jobs.waiting() },
+    get logs() { return inUse().jobs.lines() },
     get schedules() { return inUse().schedules.list() },
     get events() { return [...inUse().channels.events] },
     get grants() { return [...inUse().channels.grants] },
@@ -9672,6 +10008,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
     ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
     defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests), ...limitsOver(requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
+    getJobLog: logsOver(requests),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
   return { tribe, connection, runLeased }
@@ -9713,6 +10050,7 @@ export const receive: Tribe['receive'] = standard.receive
 export const schedule: Tribe['schedule'] = standard.schedule
 export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
+export const getJobLog: Tribe['getJobLog'] = standard.getJobLog
 export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs

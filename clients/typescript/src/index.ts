@@ -12,6 +12,7 @@ import { definitionsOver } from './jobs/definitions.js'
 import { editsOver } from './jobs/edits.js'
 import { jobRequestsOver, jobsOver } from './jobs/jobs.js'
 import { limitsOver } from './jobs/limits.js'
+import { logsOver } from './jobs/log.js'
 import { metricsOver } from './metrics/metrics.js'
 import { outboxOver } from './outbox/outbox.js'
 import { drizzleQuery } from './outbox/table.js'
@@ -33,6 +34,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
     ...cacheOver(connection, hidden), ...jobs, ...workers, ...channelsOver(connection),
     defineJob: definitionsOver(jobs.enqueue), editJob: editsOver(connection, requests), ...limitsOver(requests),
     ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
+    getJobLog: logsOver(requests),
     createOutbox: (outboxSettings: OutboxSettings) => outboxOver(connection, outboxSettings),
   }
   return { tribe, connection, runLeased }
@@ -74,6 +76,7 @@ export const receive: Tribe['receive'] = standard.receive
 export const schedule: Tribe['schedule'] = standard.schedule
 export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
+export const getJobLog: Tribe['getJobLog'] = standard.getJobLog
 export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const cancelJobs: Tribe['cancelJobs'] = standard.cancelJobs

@@ -109,16 +109,16 @@ test("step.try without attempts has the job's", async () => {
 
 test('whoever reads a result that was too large gets an error with the limit', async test => {
   warnings(test)
-  const dropped = { code: 'result_dropped', message: /70002 bytes, and the limit is 65536/ }
+  const dropped = { code: 'result_dropped', message: /1100002 bytes, and the limit is 1048576/ }
   const { id } = await enqueue('export', null, { onComplete: { type: 'deliver' } })
-  const handlers = { export: () => 'x'.repeat(70_000), deliver: ({ parent }) => parent.result }
+  const handlers = { export: () => 'x'.repeat(1_100_000), deliver: ({ parent }) => parent.result }
   const { failed } = await tribe.drain(handlers, { keepResult: true })
   assert.throws(() => { throw failed[0].error }, dropped)
 
   for (const job of [await getJob(id), (await listJobs({ type: 'export' }).next()).value]) {
     assert.throws(() => job.result, dropped)
     assert.equal(job.state, 'completed')
-    assert.deepEqual(JSON.parse(JSON.stringify(job)).result, { $tribe: 'dropped', bytes: 70_002, limit: 65_536 })
+    assert.deepEqual(JSON.parse(JSON.stringify(job)).result, { $tribe: 'dropped', bytes: 1_100_002, limit: 1_048_576 })
   }
 })
 

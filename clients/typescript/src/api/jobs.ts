@@ -87,6 +87,8 @@ export interface CancelOptions {
 
 export interface RetryOptions {
   force?: boolean
+  /** Also runs a job that has completed. Without `from`, that job only replays its saved steps. */
+  completed?: boolean
   /** The name of a step that runs again, with all later ones. Notifications are kept. */
   from?: string
   /** @deprecated The opposite of `force`. */

@@ -13,6 +13,10 @@ export interface JobFilter {
   sequence?: string | undefined
   /** Needs `queue`, and no `sequence`. The jobs with this limit key match, running ones first. */
   key?: string | undefined
+  /** The jobs that ended at or after this time match. Text is an RFC 3339 time. */
+  endedAfter?: Date | string | undefined
+  /** The jobs that ended before this time match. */
+  endedBefore?: Date | string | undefined
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */

@@ -18,7 +18,7 @@ export interface Steps {
    * Calls `work` and saves its result, or returns the result that is already saved. A step that is cut off runs again
    * with the same `key`, so pass that on as an idempotency key. An error fails the attempt, even if you catch it.
    *
-   * Results travel as JSON, up to 64 KiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
+   * Results travel as JSON, up to 1 MiB; a `Date`, `bigint`, `Map` or `Set` comes back as such.
    *
    * @example const payment = await step.run('charge', key => charge(booking, key))
    */

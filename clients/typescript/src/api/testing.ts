@@ -1,5 +1,6 @@
 import type { JobHandler } from './definitions.js'
 import type { JobToEnqueue } from './jobs.js'
+import type { LogLine } from './logs.js'
 import type { TimeSpan } from './time.js'
 import type { TraceContext } from './tracing.js'
 import type { Handler, WorkOptions } from '../api.js'
@@ -43,6 +44,8 @@ export interface TestOptions {
 export interface TestTribe {
   /** The jobs that wait now, due or not, oldest first. */
   readonly jobs: TestJob[]
+  /** The lines of `job.log`, job by job. `id` and `type` are the job's. */
+  readonly logs: (LogLine & { id: string; type: string; attempt: number })[]
   /** They are recorded, and never tick. */
   readonly schedules: TestSchedule[]
   /** The published events, oldest first, with their data as a page gets it. */

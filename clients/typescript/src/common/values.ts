@@ -162,3 +162,6 @@ export function plainJSON(value: unknown): string | undefined {
     return JSON.stringify(value, (_, each) => typeof each === 'bigint' ? String(each) : each)
   }
 }
+
+export const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
+  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))

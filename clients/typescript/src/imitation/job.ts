@@ -1,5 +1,7 @@
 import type { ChildCounts, JobDetails } from '../api/jobs.js'
-import type { TestJob } from '../api/testing.js'
+import type { TestJob, TestTribe } from '../api/testing.js'
+import { Refusal } from './imitation.js'
+import type { ImitatedLog } from './logs.js'
 import { jobDefaults, type NewJob } from './options.js'
 import type { ImitatedSteps } from './steps.js'
 import { splitTrace, withoutTrace } from './traces.js'
@@ -32,6 +34,7 @@ export interface StoredJob {
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
+  log: ImitatedLog
   parent?: StoredJob
   /** Set by its first spawn, even an empty one. */
   children?: StoredJob[]
@@ -48,6 +51,15 @@ export interface StoredJob {
   progress?: unknown
   result?: unknown
 }
+
+/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
+let lastSerial = 0
+export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
+
+/** What every lease offers. */
+export const leaseOffers = { accepts: ['log', 'refund'], resultMax: 1 << 20 }
+
+export const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
 /** Keys of all kinds apply within one queue. */
 export const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
@@ -77,6 +89,13 @@ export const deadlineToStart = (job: StoredJob): number | undefined =>
 export const yieldsToNewer = (job: StoredJob): boolean => Boolean(job.isSuperseded) && !job.steps.list().length
 
 export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+/** Without a bound, an unfinished job matches too. */
+export function hasEndedWithin(job: StoredJob, start: string | undefined, end: string | undefined): boolean {
+  if (!start && !end) return true
+  const time = isUnfinished(job) ? NaN : job.finishedAt!
+  return (!start || time >= Date.parse(start)) && (!end || time < Date.parse(end))
+}
 
 /** Whether it waits for a worker, its time or its limit, and no longer for its sequence. */
 export const isInLine = (job: StoredJob): boolean => job.state === 'waiting' && !job.isBehind
@@ -146,6 +165,9 @@ export function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'o
   const shownOptions = { ...options, ...ownTags?.length && { tags: ownTags } }
   return { type, payload: payloadOf({ payload, tags }), options: shownOptions }
 }
+
+export const shownLines = ({ id, given, log }: StoredJob): TestTribe['logs'] =>
+  log.page().lines.map(({ number, startedAt, ...line }) => ({ id, type: given.type, ...line }))
 
 export function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
   const { type, payload, options } = shownParts(withoutTrace(given))

@@ -1,11 +1,13 @@
 import type { JobDetails } from '../api/jobs.js'
-import type { TestJob } from '../api/testing.js'
+import type { TestJob, TestTribe } from '../api/testing.js'
 import type { TimeSpan } from '../api/time.js'
 import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './job.js'
 import { fieldsOf, isCancellable, isInLine, isOneAtATime, isReleased, saveStep } from './job.js'
+import { hasEndedWithin, leaseOffers, nextSerial, shownLines, wrongState } from './job.js'
 import { deadlineToStart, noteOutcome, shownJob, turnOf, yieldsToNewer, type StoredJob } from './job.js'
 import { checkIdempotencyKey, ImitatedKeys, ImitatedSequences } from './keys.js'
 import { ImitatedLimits } from './limits.js'
+import { ImitatedLog } from './logs.js'
 import { checkChildren, checkJob, checkLease, filtersOf, retryRequestOf } from './options.js'
 import { debounceTimesOf, dueTimeOf, jobDefaults, pauseAfter, startByOf, type NewJob } from './options.js'
 import { ImitatedSteps, notificationOf } from './steps.js'
@@ -28,13 +30,10 @@ const attemptsShownMax = 10
 /** Milliseconds that `getJob` may wait. */
 const jobWaitMax = 60_000
 
-/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
-let lastSerial = 0
-export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
-
 export interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
+  lines(): TestTribe['logs']
   /** Leases the job that is next among those of these types. Without `queue`, it may be in any. */
   leaseNext(types: string[], queue?: string): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
@@ -92,7 +91,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = dueTimeOf(given, enqueuedAt)
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt,
-      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      startBy: startByOf(given, runAt), attempt: 0, attempts: [], steps: new ImitatedSteps(), log: new ImitatedLog(),
     }
     jobs.set(job.id, job)
     sequences.maybeJoin(job)
@@ -179,9 +178,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.keepsPlace = false
     job.stepCounts = [...job.stepCounts ?? [], job.steps.list().length].slice(-2)
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
+    job.log.beginLease(job.attempt, now())
     const { limit, timeout } = job.given
     return JSON.parse(JSON.stringify({
-      ...fieldsOf(job), token: job.token, limitKey: limit?.key, accepts: ['refund'],
+      ...fieldsOf(job), token: job.token, limitKey: limit?.key, ...leaseOffers,
       ...timeout && { timeout: spanText(inMilliseconds(timeout, 'timeout')) },
     }))
   }
@@ -248,13 +248,13 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   /** Oldest first, or in the order of their sequence. */
   function matching(query: URLSearchParams): StoredJob[] {
-    const { queue, type, state, tag, parent, sequence, key } = filtersOf(query)
+    const { queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore } = filtersOf(query)
     const wantsUnfinished = state === 'unfinished'
     const children = parent ? jobs.get(parent)?.children ?? [] : undefined
     // No child has a sequence.
     const candidates = sequence ? (children ? [] : sequences.list(queue!, sequence)) : children ?? [...jobs.values()]
     return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
-      && (!key || job.given.limit?.key === key)
+      && (!key || job.given.limit?.key === key) && hasEndedWithin(job, endedAfter, endedBefore)
       && (wantsUnfinished ? isUnfinished(job) : !state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
   }
 
@@ -268,8 +268,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return { ...summaryOf(job), lastError, trace: undefined }
   }
 
-  function heldWith(token: string, id: string): StoredJob {
+  function heldWith(body: string, id: string): StoredJob {
+    const { token, log } = JSON.parse(body)
     const job = known(id)
+    if (job.token === token) job.log.append(log)
     const isCancelled = job.state === 'cancelled' && job.token === token
     if (isCancelled) throw new Refusal(409, 'job_cancelled', 'The job has been cancelled.')
     if (job.state !== 'leased' || job.token !== token) throw new Refusal(409, 'lease_lost', 'The lease has ended.')
@@ -280,7 +282,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const forHolder = (outcome: string, change: (job: StoredJob, report: any) => void) => ({ body }: Asked, id: string): Answer => {
     const report = JSON.parse(body)
     if (outcome !== 'running') sequences.shortenHold(known(id), report.token)
-    const job = heldWith(report.token, id)
+    const job = heldWith(body, id)
     noteOutcome(job, outcome, report)
     change(job, report)
     return answerWith(200, { state: stateOf(job) })
@@ -297,8 +299,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
 
   /** Why only a forced retry may run the job, if that is so. */
-  function reasonToSpare(job: StoredJob, from: string | undefined): string | undefined {
-    if (job.state === 'completed') return 'The job has completed.'
+  function reasonToSpare(job: StoredJob, from: string | undefined, takesCompleted: boolean): string | undefined {
+    if (job.state === 'completed' && !takesCompleted) return 'The job has completed.'
     if (!from && isParkedOnWait(job)) return 'The job is in one of its waits.'
     if (sequences.isOvertaken(job)) return 'Its sequence has gone on, so later jobs may have run.'
     return keys.isTakenOver(job) ? 'A newer job has taken its key.' : undefined
@@ -319,8 +321,6 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     for (const descendant of unfinished) cancel(descendant)
     return unfinished.length
   }
-
-  const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
     ...limits.routes,
@@ -375,14 +375,17 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
 
+    'GET /v1/jobs/*/log': ({ query }, id) =>
+      answerWith(200, { ...known(id).log.page(Number(query.get('from'))), state: stateOf(known(id)) }),
+
     'POST /v1/jobs/*/step'({ body }, id) {
-      const { token, name, result } = JSON.parse(body)
-      return answerWith(200, saveStep(heldWith(token, id), name, result).step)
+      const { name, result } = JSON.parse(body)
+      return answerWith(200, saveStep(heldWith(body, id), name, result).step)
     },
 
     'POST /v1/jobs/*/children'({ body, headers }, id) {
-      const { token, name, jobs: children } = JSON.parse(body)
-      const parent = heldWith(token, id)
+      const { name, jobs: children } = JSON.parse(body)
+      const parent = heldWith(body, id)
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
@@ -391,8 +394,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt, on, children } = JSON.parse(body)
-      const job = heldWith(token, id)
+      const { name, delay, runAt, on, children } = JSON.parse(body)
+      const job = heldWith(body, id)
       const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
       const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
         : job.steps.wait(name, until, now(), { on })
@@ -455,8 +458,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { seen, from } = retryRequestOf(body)
       const job = known(id)
       if (job.state === 'leased' || job.isBehind || seen && !isAsSeen(job, seen)) throw wrongState()
-      if (from && job.state === 'completed') throw wrongState()
-      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from)
+      const reason = query.get('force') === 'true' ? undefined : reasonToSpare(job, from, query.has('completed'))
       if (reason) throw new Refusal(409, 'job_spared', reason)
 
       if (from) job.steps.forgetFrom(from, Boolean(job.children))
@@ -487,6 +489,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     routes: Object.fromEntries(Object.entries(routes).map(
       ([pattern, route]) => [pattern, (...request) => withAdmission(() => route(...request))])),
     waiting: () => withAdmission(() => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob)),
+    lines: () => [...jobs.values()].flatMap(shownLines),
     leaseNext(types, queue) {
       const job = nextDue(types, queue)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }

@@ -73,8 +73,6 @@ export class ImitatedKeys {
 
   noteEnd(job: StoredJob): void {
     if (job.given.unique?.until !== 'window' && !isBlocking(job)) this.freeUniqueKey(job)
-    const key = replaceKeyOf(job.queue, job.given)
-    if (key && job.state === 'completed' && this.replaceKeys.get(key) === job) this.replaceKeys.delete(key)
   }
 
   /** Call it before the job waits again. A forced retry runs even an outdated payload. */

@@ -201,7 +201,8 @@ const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'complete
 
 /** The filters of a request for many jobs. */
 export function filtersOf(query: URLSearchParams): Record<string, string | undefined> {
-  const [queue, type, state, tag, parent, sequence, key] = listFilters.map(name => query.get(name) ?? undefined)
+  const [queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore] =
+    listFilters.map(name => query.get(name) ?? undefined)
   const isNarrow = Boolean(tag || parent || sequence)
   const isValid = [queue, type, tag, sequence, key].every(name => name === undefined || isJobName(name))
     && (state === undefined || jobStates.includes(state) || state === 'unfinished' && isNarrow)
@@ -209,7 +210,12 @@ export function filtersOf(query: URLSearchParams): Record<string, string | undef
   if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
   if (sequence && !queue) throw new Refusal(422, 'invalid_parameter', 'sequence needs queue.')
   if (key && (!queue || sequence)) throw new Refusal(422, 'invalid_parameter', 'key needs queue, and no sequence.')
-  return { queue, type, state, tag, parent, sequence, key }
+  const times = [endedAfter, endedBefore].filter(time => time !== undefined)
+  const isSettled = ['completed', 'dead', 'cancelled'].includes(state ?? 'completed')
+  if (times.some(time => !isSettled || Number.isNaN(timeOf(time)))) {
+    throw new Refusal(422, 'invalid_parameter', 'endedAfter and endedBefore need a time, and a settled state or none.')
+  }
+  return { queue, type, state, tag, parent, sequence, key, endedAfter, endedBefore }
 }
 
 /** Milliseconds. */

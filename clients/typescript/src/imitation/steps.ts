@@ -2,13 +2,15 @@ import type { ChildCounts } from '../api/jobs.js'
 import { delayMax, nameRule } from './options.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { stepsMax, type StoredStep } from '../jobs/jobs.js'
-import { resultMax } from '../jobs/results.js'
+import { smallValueMax } from '../jobs/results.js'
 import { stepLabel, type WaitCause } from '../steps/steps.js'
 
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
 /** A node's limit for one job. */
-const stepBytesMax = 1 << 20
+const stepBytesMax = 4 << 20
+/** Of the events' data that its waits repeat. */
+const repeatedBytesMax = 1 << 20
 
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
@@ -21,7 +23,8 @@ interface ImitatedStep extends StoredStep {
 
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
 
-const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+const tooManySteps = (): Refusal =>
+  new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 4 MiB of names and results.')
 
 const waitEndAt = (until: number): Pick<ImitatedStep, 'until' | 'runAt'> =>
   ({ until, runAt: new Date(until).toISOString() })
@@ -50,7 +53,7 @@ const nameBytesOf = (step: ImitatedStep): number => utf8Of(step.name + (step.on?
 export function notificationOf(body: string): { name: string; result: unknown } {
   const { name, result } = JSON.parse(body)
   nameRule(name, '/name')
-  if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
+  if (resultBytesOf(result) > smallValueMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
   return { name, result }
 }
 
@@ -85,9 +88,8 @@ export class ImitatedSteps {
     const [earliest] = this.list().filter(event => isInTime(event) && on?.includes(event.name))
       .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
     // The list repeats an event's data for each wait that it has ended.
-    if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
-      throw tooManySteps()
-    }
+    const repeats = earliest ? this.list().filter(wait => wait.event) : []
+    if (repeats.reduce((sum, wait) => sum + resultBytesOf(wait.result), 0) >= repeatedBytesMax) throw tooManySteps()
 
     const state = until > now ? 'waiting' : 'elapsed'
     const step = this.put({ name, state, ...waitEndAt(until), ...on && { on }, ...children && { children } })

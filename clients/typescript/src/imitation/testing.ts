@@ -3,7 +3,8 @@ import type { Drained, DrainOptions, TestOptions, TestTribe } from '../api/testi
 import { TribeError } from '../api.js'
 import type { Connection } from '../transport/connection.js'
 import { isSignal } from '../common/failures.js'
-import { nextSerial, type ImitatedJobs } from './jobs.js'
+import { nextSerial } from './job.js'
+import type { ImitatedJobs } from './jobs.js'
 import { imitatedNode, type ImitatedNode } from './node.js'
 import { jobDefaults } from './options.js'
 import { parseTrace } from './traces.js'
@@ -99,6 +100,7 @@ export function testTribeOver(connection: Connection, runLeased: RunLeased, test
 
   return {
     get jobs() { return inUse().jobs.waiting() },
+    get logs() { return inUse().jobs.lines() },
     get schedules() { return inUse().schedules.list() },
     get events() { return [...inUse().channels.events] },
     get grants() { return [...inUse().channels.grants] },

@@ -10,9 +10,13 @@ export interface JobSlot {
   guardedCalls: number
 }
 
+export interface ContextStorage<Value> {
+  getStore(): Value | undefined
+  run<Result>(value: Value, work: () => Result): Result
+}
+
 interface JobContext {
-  /** Undefined: the runtime has no `AsyncLocalStorage`. */
-  storage: { getStore(): JobSlot | undefined; run<Result>(slot: JobSlot, work: () => Result): Result } | undefined
+  storage: ContextStorage<JobSlot> | undefined
   /** The runs that are under way in this process. */
   running: Set<JobSlot>
 }
@@ -21,9 +25,10 @@ interface JobContext {
 const jobContextKey = Symbol.for('tribe.runningJobs')
 const jobContextHome = globalThis as unknown as Record<symbol, JobContext | undefined>
 
-function newJobContext(): JobContext {
+/** Undefined: the runtime has no `AsyncLocalStorage`. */
+export function newStorage<Value>(): ContextStorage<Value> | undefined {
   const Storage = Object(globalThis).AsyncLocalStorage ?? builtinModule('async_hooks')?.AsyncLocalStorage
-  return { storage: Storage && new Storage(), running: new Set() }
+  return Storage && new Storage()
 }
 
 /**
@@ -56,7 +61,7 @@ export function countGuardedCall(): () => void {
 
 /** Makes the slot's job the current one for all that `run` starts, until it ends. */
 export async function runAsJob<Result>(slot: JobSlot, run: () => Promise<Result>): Promise<Result> {
-  const context = jobContextHome[jobContextKey] ??= newJobContext()
+  const context = jobContextHome[jobContextKey] ??= { storage: newStorage<JobSlot>(), running: new Set() }
   context.running.add(slot)
   try {
     return await (context.storage ? context.storage.run(slot, run) : run())

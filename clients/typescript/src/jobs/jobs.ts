@@ -40,7 +40,7 @@ export const waitEventsMax = 16
 /** Children that one step can spawn. */
 export const spawnJobsMax = 1000
 
-export const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key']
+export const listFilters = ['queue', 'type', 'state', 'tag', 'parent', 'sequence', 'key', 'endedAfter', 'endedBefore']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -176,12 +176,13 @@ function optionsOf<Given extends object>(call: string, options: Given | undefine
 }
 
 /** Like a node, it takes `safe` as the opposite of `force`. */
-function retryOptionsOf(options: RetryOptions | undefined): { force: boolean; from: string | undefined } {
+function retryOptionsOf(options: RetryOptions | undefined) {
   const { safe, ...rest }: RetryOptions = typeof options === 'object' ? options ?? {} : {}
-  const { force, from } = optionsOf('retryJob', typeof options === 'object' ? rest : options, 'force from')
+  const given = typeof options === 'object' ? rest : options
+  const { force, completed, from } = optionsOf('retryJob', given, 'force completed from')
   if (safe && force) throw optionError('safe is the opposite of force; leave out safe')
   if (from !== undefined && !isJobName(from)) throw optionError('from needs the name of a step')
-  return { force: force ?? safe === false, from }
+  return { force: force ?? safe === false, completed, from }
 }
 
 /** The last arguments of `schedule`: a type, a payload and options, or a prepared job and options. */
@@ -418,7 +419,7 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
       }
       const given = Object.entries(filter).filter(([, value]) => value !== undefined)
       const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
-        .map(([name, value]) => `${name}=${segment(value)}`).join('&')
+        .map(([name, value]) => `${name}=${segment(value instanceof Date ? value.toJSON() : value)}`).join('&')
 
       // Such a list is in the order of a time that changes, so a job that the caller retries can join its end again.
       const seen = filter.state ? new Set<string>() : undefined
@@ -458,15 +459,16 @@ export function jobsOver({ warn, standIn }: Connection, { insist, askQueue, hasO
     },
 
     async retryJob(id: string, options?: RetryOptions): Promise<boolean> {
-      const { force, from } = retryOptionsOf(options)
+      const { force, completed, from } = retryOptionsOf(options)
       const job = id ? await askAbout(id, '') : null
       // A node answers these with a conflict, which below means that the job has changed meanwhile.
       if (!job || job.state === 'leased' || job.behind) return false
-      if (from !== undefined && job.state === 'completed') return false
+      if (from !== undefined && job.state === 'completed' && !force && !completed) return false
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: stateTimeIn(job) }, from }
-      const path = `/v1/jobs/${segment(id)}/retry${force ? '?force=true' : ''}`
+      const query = queryOf({ force: force || undefined, completed: completed || undefined })
+      const path = `/v1/jobs/${segment(id)}/retry${query}`
       return insist(path, content, clock() + restartTime).then(() => true, error => {
         if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         if (error.status === 404 || error.code === 'job_spared') return false

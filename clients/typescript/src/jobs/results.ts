@@ -7,8 +7,8 @@ import { plainJSON, reportLosses, shortened } from '../common/values.js'
 // A result that cannot be kept is no reason to do the job again. A mark takes its place, so that no reader concludes
 // that the handler returned nothing. The Python client has the same mark.
 
-/** Bytes of a result that a node keeps, for a job or a step. */
-export const resultMax = 65_536
+/** Bytes of progress and of a notification. It also limits the results of a lease that has no `resultMax`. */
+export const smallValueMax = 65_536
 
 interface DroppedResult {
   $tribe: 'dropped'
@@ -33,7 +33,7 @@ export const dropResultFor = (error: unknown, warn: (text: string) => void): Dro
   dropResult({ reason: shortened(describe(error).message, 200) }, warn)
 
 /** The result that a node is to store for the value that a handler has returned. */
-export function storedResultOf(value: unknown, warn: (text: string) => void): unknown {
+export function storedResultOf(value: unknown, resultMax: number, warn: (text: string) => void): unknown {
   try {
     const text = plainJSON(value) ?? 'null'
     const bytes = new TextEncoder().encode(text).length

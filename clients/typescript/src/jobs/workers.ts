@@ -11,7 +11,8 @@ import { checkHandlers, findHandler, handlerOptions, listHandlers } from './defi
 import type { Handlers } from './definitions.js'
 import { holdWatch } from './hold-watch.js'
 import { keepTrying, payloadOf, type JobRequests } from './jobs.js'
-import { dropResultFor, guardResult, isDropped, storedResultOf } from './results.js'
+import { RunLog, type LineBatch } from './log.js'
+import { dropResultFor, guardResult, isDropped, smallValueMax, storedResultOf } from './results.js'
 import { variable, workerName } from '../transport/platform.js'
 import { progressInterval, ProgressReports } from './progress.js'
 import { isSigned } from './signatures.js'
@@ -22,7 +23,7 @@ import { segment } from '../common/values.js'
 
 // ---- Workers ----
 
-export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
+export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress' | 'log'> {
   queue: string
   maxAttempts: number
   payload: unknown
@@ -31,6 +32,8 @@ export interface LeasedJob extends Omit<Job, 'signal' | 'step' | 'progress'> {
   timeout?: TimeSpan
   /** The further members that its node takes in a settlement. */
   accepts?: string[]
+  /** Bytes that its result, or a step's, may have. */
+  resultMax?: number
 }
 
 /** Options with times in milliseconds. */
@@ -56,6 +59,8 @@ interface Ending {
   error?: unknown
   /** Of a failure: the attempt's number as a node counts it, which is from the last new result of a step. */
   attempt?: number
+  /** The lines that its settlement is to carry. */
+  log?: LineBatch
 }
 
 /** Runs a job that is leased, and reports how it ended. */
@@ -89,9 +94,14 @@ const signalProperty: PropertyDescriptor = {
   set(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
 }
 
+/** What an application sees of a lease, apart from its payload. */
+const leaseDetailsOf = ({ payload, accepts, resultMax, ...details }: LeasedJob) => details
+
+const resultMaxOf = (job: LeasedJob): number => job.resultMax ?? smallValueMax
+
 /** The second argument of a handler. */
-function handlerJobOf({ payload, accepts, ...details }: LeasedJob, run: Run, progress: ProgressReports): Job {
-  const job = Object.assign(details, { step: run.step, progress: progress.report })
+function handlerJobOf(leased: LeasedJob, run: Run, progress: ProgressReports, log: RunLog): Job {
+  const job = Object.assign(leaseDetailsOf(leased), { step: run.step, progress: progress.report, log: log.add })
   Object.defineProperty(job, runKey, { value: run })
   return Object.defineProperty(job, 'signal', signalProperty) as typeof job & Pick<Job, 'signal'>
 }
@@ -183,14 +193,14 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   /** The job of a test's `request` is in no queue, and has no token. */
-  function progressOf({ id, token }: LeasedJob, onLeaseEnd: () => void): ProgressReports {
-    const send = async (progress: unknown): Promise<unknown> =>
-      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, progress }, 0, { patience: progressPatience })
-    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, send, onLeaseEnd, warn })
+  function progressOf({ id, token }: LeasedJob, log: RunLog, onLeaseEnd: () => void): ProgressReports {
+    const send = async (report: object): Promise<unknown> =>
+      token && insist(`/v1/jobs/${segment(id)}/extend`, { token, ...report }, 0, { patience: progressPatience })
+    return new ProgressReports({ interval: standIn() ? 0 : progressInterval, log, send, onLeaseEnd, warn })
   }
 
-  function callOnError(error: unknown, { payload, accepts, ...details }: LeasedJob, { onError }: Plan): void {
-    if (onError) inBackground((async () => onError(error, details))())
+  function callOnError(error: unknown, job: LeasedJob, { onError }: Plan): void {
+    if (onError) inBackground((async () => onError(error, leaseDetailsOf(job)))())
   }
 
   /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
@@ -198,12 +208,13 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     return runInSpan(processSpanOf(job), async span => {
       const { waitsForBreakers = false, isWorkerEnding = () => false } = plan
       const spans = new StepSpans()
-      const progress = progressOf(job, () => run.noteLeaseEnd())
+      const log = new RunLog(Boolean(job.accepts?.includes('log')))
+      const progress = progressOf(job, log, () => run.noteLeaseEnd())
       const run: Run = new Run({
         id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token: job.token,
         timeout: Math.min(plan.timeout, inMilliseconds(job.timeout ?? Infinity, 'timeout')),
         waitsForBreakers, isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false,
-        controller, spans, insist, warn,
+        resultMax: resultMaxOf(job), controller, spans, log, insist, warn,
         newGiveUpRule: () => giveUpRule(plan),
         beginTry: name => hidden.beginStep(job.type, name),
         onSavedFailure: error => callOnError(error, job, plan),
@@ -212,20 +223,21 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
       const stopRenewing = plan.heartbeat?.(job, () => run.noteLeaseEnd())
       try {
-        const ending = await runHandler(job, plan, run, progress)
-        await progress.end()
+        const ending = await runHandler(job, plan, run, handlerJobOf(job, run, progress, log))
+        // The response to a push cannot carry lines.
+        const isSettled = plan.heartbeat ? ending.word !== 'wait' : ending.word === 'release' && !ending.error
+        await progress.end(!isSettled)
         const failure = ending.word === 'fail' && !isExpected(ending, job) ? { error: ending.error } : undefined
         await spans.endAll(failure)
         if (failure) span.fail(failure.error)
-        return ending
+        return Object.assign(ending, log.member())
       } finally {
         stopRenewing?.()
       }
     })
   }
 
-  async function runHandler(job: LeasedJob, plan: Plan, run: Run, progress: ProgressReports): Promise<Ending> {
-    const given = handlerJobOf(job, run, progress)
+  async function runHandler(job: LeasedJob, plan: Plan, run: Run, given: Job): Promise<Ending> {
     const slot: JobSlot = { job: given, guardedCalls: 0 }
     guardResult(Object(job.payload).parent)
     try {
@@ -235,7 +247,8 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       const error = jobErrorOf(stop.result, plan.isFailure)
       if (error) throw error
       run.checkNotCutShort()
-      return { word: 'complete', report: plan.keepResult ? { result: storedResultOf(stop.result, warn) } : {} }
+      const report = plan.keepResult ? { result: storedResultOf(stop.result, resultMaxOf(job), warn) } : {}
+      return { word: 'complete', report }
     } catch (error) {
       if (isSignal(error)) {
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
@@ -270,14 +283,17 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
   /** Whether a node knows the ending. */
   async function tell(job: LeasedJob, ending: Ending, plan: Plan): Promise<boolean> {
+    const { log, ...withoutLog } = ending
     const { word, report = {} } = ending
     if (word === 'wait') return true
-    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending) }
+    const settlement = { id: job.id, token: job.token, outcome: word, ...report, ...askedPauseOf(ending), log }
     try {
       await keepTrying(() => plan.settle(settlement), Infinity, { isLasting: giveUpRule(plan) })
       return true
     } catch (error) {
-      const plainer = [400, 413, 422].includes(Object(error).status) && plainerReport(report, error)
+      const isRefused = [400, 413, 422].includes(Object(error).status)
+      if (isRefused && log) return tell(job, withoutLog, plan)
+      const plainer = isRefused && plainerReport(report, error)
       if (plainer) return tell(job, { word, report: plainer }, plan)
       if (!isLeaseOver(error)) {
         const reason = `its ending was not noted: ${describe(error).message}`

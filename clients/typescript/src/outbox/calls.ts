@@ -1,11 +1,11 @@
 import { TribeError } from '../api.js'
 import { checkOptions, optionError } from '../common/time.js'
-import { checkKeys, refuse, segment } from '../common/values.js'
+import { checkKeys, isDeeperThan, refuse, segment } from '../common/values.js'
 import { utf8Of } from '../imitation/imitation.js'
 import { isJobName, newKey, stepResultOf } from '../jobs/jobs.js'
-import { resultMax } from '../jobs/results.js'
+import { smallValueMax } from '../jobs/results.js'
 import type { CachedValues, TaggedJobs } from './api.js'
-import { isDeeperThan, jobDepthMax, shortHashOf } from './rows.js'
+import { jobDepthMax, shortHashOf } from './rows.js'
 import { callMark, type NewOutboxRow } from './table.js'
 
 // ---- Notifications, cancellations and invalidations that follow a transaction ----
@@ -35,8 +35,8 @@ export function notificationRowOf(
 ): NewOutboxRow {
   if (!isJobName(name)) throw optionError('outbox.notify needs a name of 1 to 512 bytes without control characters')
   const content = { name, result: stepResultOf(data, warn, refuse) }
-  if (isDeeperThan(jobDepthMax, content) || utf8Of(JSON.stringify(content.result ?? null)).length > resultMax) {
-    throw optionError(`The data of a notification has up to ${resultMax} bytes, and ${jobDepthMax - 1} levels`)
+  if (isDeeperThan(jobDepthMax, content) || utf8Of(JSON.stringify(content.result ?? null)).length > smallValueMax) {
+    throw optionError(`The data of a notification has up to ${smallValueMax} bytes, and ${jobDepthMax - 1} levels`)
   }
   return taggedRowOf('notify', jobs, JSON.stringify(content))
 }

@@ -6,7 +6,7 @@ import { isJobName, jobOf, newKey, sentKeyOf, sequenceKeyOf, typedTag } from '..
 import { sequenceMark, type NewOutboxRow } from './table.js'
 import { sha256Hex } from '../jobs/signatures.js'
 import { optionError } from '../common/time.js'
-import { checkKeys } from '../common/values.js'
+import { checkKeys, isDeeperThan } from '../common/values.js'
 
 // ---- A job as a row of an outbox ----
 //
@@ -24,9 +24,6 @@ interface RowContext {
 export const jobDepthMax = 64
 /** Begins the tag that finds a row's job. */
 export const ownTagPrefix = 'outbox:'
-
-export const isDeeperThan = (levels: number, value: unknown): boolean => typeof value === 'object' && value !== null
-  && (levels === 0 || Object.values(value).some(member => isDeeperThan(levels - 1, member)))
 
 export const shortHashOf = (text: string): string => sha256Hex(text).slice(0, 32)
 

@@ -7,7 +7,7 @@ import { blameOf, describe, isBreakerOpen, isDiscard, isRetry } from '../common/
 import { isLeaseOver, isNotImitated, isSignal, jobErrorOf } from '../common/failures.js'
 import type { HiddenCall } from '../transport/hidden-work.js'
 import { areEventsOf, awaitsUpgrade, isJobName, jobOf, refuseSequence, stepResultOf } from '../jobs/jobs.js'
-import { resultMax } from '../jobs/results.js'
+import type { RunLog } from '../jobs/log.js'
 import { spawnJobsMax, stepsMax, waitEventsMax, type JobRequests, type StoredStep } from '../jobs/jobs.js'
 import { RunEnd, type RunLimits } from './run-end.js'
 import { StepOrder } from './order.js'
@@ -48,8 +48,11 @@ interface RunSettings extends RunLimits {
   /** Makes the rule by which one request is given up. */
   newGiveUpRule(): (error: unknown) => boolean
   waitsForBreakers: boolean
+  /** Bytes of a step's result. */
+  resultMax: number
   controller: AbortController
   spans: StepSpans
+  log: RunLog
   insist: JobRequests['insist']
   warn(text: string): void
   /** Called when the function of a `step.try` starts. */
@@ -71,6 +74,9 @@ const stopped = Symbol('stopped')
 export const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 'wait' : 'step'} '${name}'`
 
 const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
+
+/** Whether an earlier run got as far as this step. A notification may have come before its wait. */
+const wasReached = ({ state, runAt }: StoredStep): boolean => state !== 'notified' || runAt !== undefined
 
 /** A wait's deadline as a node takes it. Throws if it is invalid. */
 function deadlineOf(until: Deadline): { runAt: string } | { delay: string } {
@@ -249,7 +255,7 @@ export class Run {
 
   private spawn(name: string, label: string, list: ChildList): Promise<{ count: number }> {
     return this.once(label, async () => {
-      const children = typeof list === 'function' ? await this.listChildren(list) : list
+      const children = typeof list === 'function' ? await this.listChildren(name, list) : list
       if (!Array.isArray(children) || children.length > spawnJobsMax) {
         this.discard(`The ${label} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)
       }
@@ -262,8 +268,8 @@ export class Run {
     })
   }
 
-  private async listChildren(list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
-    const children = await list()
+  private async listChildren(name: string, list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
+    const children = await this.settings.log.runStep(name, list)
     const error = jobErrorOf(children)
     if (error) throw error
     this.checkNotCutShort()
@@ -275,12 +281,14 @@ export class Run {
     const found = await this.find(label)
     const step = found ?? await this.start(label, perform)
     await this.order.turnOf(found?.place)
+    if (found) this.settings.log.noteReplay()
     return resultOf(step)
   }
 
   /** Starts a new step, unless it belongs to the next run. */
   private async start(label: string, perform: () => Promise<StoredStep>): Promise<StoredStep> {
     await this.order.afterReplay()
+    this.settings.log.expectReplays(0)
     const pause = this.end.maybePause()
     if (pause) await pause
     this.checkGoesOn()
@@ -294,7 +302,7 @@ export class Run {
     let value: any
     try {
       value = await this.settings.spans.runStep(name, async () => {
-        const returned = await work(`${this.settings.id}:${segment(name)}`)
+        const returned = await this.settings.log.runStep(name, () => work(`${this.settings.id}:${segment(name)}`))
         const error = jobErrorOf(returned)
         if (error) throw error
         return returned
@@ -330,8 +338,9 @@ export class Run {
 
   private async save(name: string, label: string, value: unknown, onSaved?: () => void): Promise<StoredStep> {
     const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
+    const { resultMax } = this.settings
     if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
-      this.discard(`The result of the ${label} has more than 64 KiB`)
+      this.discard(`The result of the ${label} has more than ${resultMax >> 10} KiB`)
     }
     return this.store('step', label, { name, result }, onSaved)
   }
@@ -374,6 +383,7 @@ export class Run {
     const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
+    if (found && wasReached(found)) this.settings.log.noteReplay()
     // Only a node can tell whether a notification came before the date. It then stores the date with its verdict.
     const needsVerdict = found?.state === 'notified' && !found.runAt && !cause && 'runAt' in deadline
     if (found && found.state !== 'waiting' && !needsVerdict) return found
@@ -395,8 +405,10 @@ export class Run {
       this.fail(new TribeError(message, 0, 'no_lease'))
       throw stopped
     }
-    this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
-      new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }])))
+    this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) => {
+      this.settings.log.expectReplays(steps.filter(wasReached).length)
+      return new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }]))
+    })
     const stored = await this.stored
     if (stored.has(label)) return stored.get(label)
 
@@ -407,11 +419,15 @@ export class Run {
 
   /** Keeps trying, because a step that is not saved runs again. Once a request is given up, later ones get one try. */
   private async ask(route: StepRoute, label: string, content?: object): Promise<any> {
-    const { id, token, controller, insist, newGiveUpRule, warn } = this.settings
+    const { id, token, controller, log, insist, newGiveUpRule, warn } = this.settings
     const deadline = this.hasLostTrack ? 0 : Infinity
     const question = { headers: route === 'children' ? traceHeader() : {}, isLasting: newGiveUpRule() }
+    const lines = content ? log.member() : {}
     try {
-      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
+      const body = content && { token, ...content, ...lines }
+      const answer = await insist(`/v1/jobs/${segment(id)}/${route}`, body, deadline, question)
+      log.confirm(lines)
+      return answer
     } catch (error) {
       if (awaitsUpgrade(error)) {
         warn(`a step is refused (${describe(error).message}); its job tries again each minute`)
