@@ -148,9 +148,10 @@ def test_bad_input_is_refused(shop):
 
 def test_a_result_that_is_too_large_raises_when_it_is_read(shop):
     shop.shell(PREAMBLE + """
-        result = ended(echo.enqueue("x" * 70_000))
+        assert len(ended(pad.enqueue(80_000)).return_value) == 80_000
+        result = ended(pad.enqueue(1_100_000))
         assert result.status == "SUCCESSFUL"
-        with raises(tribe.ResultDropped, "the limit is 65536"):
+        with raises(tribe.ResultDropped, "the limit is 1048576"):
             result.return_value
     """)
 

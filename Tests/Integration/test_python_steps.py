@@ -139,7 +139,7 @@ async def overlap():
     (lambda: step.run("", dict), "no name"),
     (lambda: step.run("a", never_run), "was not run"),
     (lambda: step.run("a", Unstorable), "cannot be encoded"),
-    (lambda: step.run("a", lambda: "é" * 33_000), "64 KiB"),
+    (lambda: step.run("a", lambda: "é" * 530_000), " KiB"),
     (lambda: step.run("a", lambda: {"$tribe.failure": 1}), "reserved"),
     (lambda: step.attempt("a", 0, dict), "whole number"),
     (lambda: step.wait_for("a", datetime(2030, 1, 1)), "time zone"),

@@ -41,8 +41,8 @@ async def _edit_job(
     It returns `id`, the job's count of `edits`, and `old`, with which `edit_job(id, **old)` undoes the edit. It starts
     nothing, so a dead job still needs `retry_job`.
 
-    It raises a `TribeError` with status 404 for an unknown job or step, and 409 if the job is running or completed, or
-    if its `edits` differs from `if_edits`.
+    It raises a `TribeError` with status 404 for an unknown job or step, and 409 if the job is running, or if its
+    `edits` differs from `if_edits`.
     """
     if (payload is _Absent.ABSENT) == (step is None) or (step is None and result is not _Absent.ABSENT):
         raise TypeError("edit_job takes either payload=, or step= with or without result=")

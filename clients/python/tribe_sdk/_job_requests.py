@@ -10,7 +10,7 @@ from ._jobs import Prepared, payload_of
 from ._key_templates import refuse_addresses
 from ._results import guard_result
 from ._text import is_name, segment
-from ._time import Span, seconds_of, span_text
+from ._time import Span, seconds_of, span_text, time_text
 from ._values import encode
 
 LIST_PAGE_JOBS = 200
@@ -20,6 +20,7 @@ FAMILY_REPEAT_SECONDS = 15
 """How long that request is repeated: enough for a new leader to take over."""
 
 _DUE_STATES = ("ready", "held")
+_TIME_FILTERS = {"ended_after": "endedAfter", "ended_before": "endedBefore"}
 
 
 class JobFilter(TypedDict, total=False):
@@ -35,6 +36,10 @@ class JobFilter(TypedDict, total=False):
     """With `queue`, and no `sequence`: the jobs with this limit key, running ones first."""
     parent: str | None
     """The id of a job. Its direct children match, and its follow-ups do not."""
+    ended_after: datetime | None
+    """The jobs that ended at or after this time, which needs a time zone."""
+    ended_before: datetime | None
+    """The jobs that ended before this time."""
 
 
 async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
@@ -47,6 +52,17 @@ async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
     seconds = max(seconds_of(wait), 0)
     job = await _ask_about_job(io, "GET", id, f"?wait={span_text(seconds)}" if seconds else "", wait=seconds)
     return job and _decode_job(job)
+
+
+async def _get_job_log(io: IO, id: str, *, start: int = 0) -> dict[str, Any] | None:
+    """The job's `lines`, oldest first, with `next`, `dropped` and its `state`. None: there is no such job.
+
+        for line in tribe.get_job_log(id)["lines"]:
+            print(line["time"], line["level"], line["text"])
+
+    For only the new lines, pass the last `next` as `start`.
+    """
+    return await _ask_about_job(io, "GET", id, f"/log?from={start:d}")
 
 
 def list_jobs(**filter: Unpack[JobFilter]) -> Iterator[dict[str, Any]]:
@@ -106,11 +122,15 @@ class Pages:
         return items
 
 
-def _whole_job_pages(filter: Mapping[str, object]) -> Pages:
+def _whole_job_pages(filter: Mapping[str, Any]) -> Pages:
     # A filter that was ignored would list jobs that the caller may go on to cancel.
     for name in filter.keys() - JobFilter.__annotations__.keys():
         raise TypeError(f"'{name}' is not a filter; there are {', '.join(JobFilter.__annotations__)}")
-    return Pages("/v1/jobs", {**filter, "with": "lastError,payload,result", "limit": LIST_PAGE_JOBS})
+    query = dict(filter)
+    for name, parameter in _TIME_FILTERS.items():
+        if (time := query.pop(name, None)) is not None:
+            query[parameter] = time_text(time)
+    return Pages("/v1/jobs", {**query, "with": "lastError,payload,result", "limit": LIST_PAGE_JOBS})
 
 
 def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any]]:
@@ -186,7 +206,8 @@ def _check_all_searched(steps: Pages, tag: str) -> None:
 
 
 async def _retry_job(
-    io: IO, id: str, *, from_step: str | None = None, force: bool = False, safe: bool | None = None,
+    io: IO, id: str, *, from_step: str | None = None, completed: bool = False, force: bool = False,
+    safe: bool | None = None,
 ) -> bool:
     """Runs a job now that is dead, cancelled or delayed. False: it is running, is unknown, or was spared.
 
@@ -196,7 +217,8 @@ async def _retry_job(
     `force` runs those too, and ends a wait as if its time were up. Nothing lets a job pass others of its sequence. A
     retry removes the deadline of `expires_in`, also from a job that is due.
 
-    With `from_step`, it runs that step and all later ones again. The job may be waiting, retrying, dead or cancelled.
+    `completed` also runs a job that has completed, and spares the others. Such a job only replays its saved steps,
+    unless you give `from_step`, which runs that step and all later ones again.
     """
     if safe and force:
         raise ValueError("safe is the opposite of force; leave out safe")
@@ -205,14 +227,15 @@ async def _retry_job(
     job = await _ask_about_job(io, "GET", id, "")
     if job is None or job["state"] == "leased" or "behind" in job:
         return False
-    if from_step is not None and job["state"] == "completed":
+    if from_step is not None and job["state"] == "completed" and not (force or completed):
         return False
 
     # Without the condition, a request that is sent again would also end the job's next wait.
     condition = _condition_of(job)
     content = {"if": condition} if from_step is None else {"if": condition, "from": from_step}
+    query = "?force=true" if force else "?completed=true" if completed else ""
     try:
-        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?force=true' if force else ''}", content)
+        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{query}", content)
     except TribeError as error:
         if error.status not in (404, 409):
             raise
@@ -346,6 +369,7 @@ async def ask_if_there(
 
 
 get_job, aget_job = both(_get_job)
+get_job_log, aget_job_log = both(_get_job_log)
 cancel_job, acancel_job = both(_cancel_job)
 cancel_jobs, acancel_jobs = both(_cancel_jobs)
 retry_job, aretry_job = both(_retry_job)

@@ -262,7 +262,7 @@ def job(
 
     - `name` is the job's type. Default: the function's name.
     - `timeout` ends a run that takes longer, which fails its attempt. Default: no limit.
-    - `keep_result` stores what the handler returns, up to 64 KiB of JSON, for `get_job`.
+    - `keep_result` stores what the handler returns, up to 1 MiB of JSON, for `get_job`.
     - `waits_for_breakers` lets a job that meets an open breaker wait for it, without spending an attempt.
     - `cron`, such as "0 3 * * *", runs the job on a schedule, which a worker stores when it starts.
     - `time_zone` is that of `cron`, such as "Europe/Brussels". Default: UTC.

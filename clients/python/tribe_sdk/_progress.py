@@ -2,6 +2,8 @@
 
 Only the newest value counts, so a handler may report as often as it likes. The background thread sends it, because a
 handler need not pause for that. One request is under way at a time, or an older value could overtake a newer one.
+
+The lines of the log share these requests. They cause one only if no other request has taken them for an interval.
 """
 import json
 import math
@@ -16,6 +18,7 @@ from ._connection import insist
 from ._errors import TribeError, Unavailable
 from ._io import BLOCKING, IO, finish
 from ._log import warn_once
+from ._run_log import RunLog
 from ._text import segment, to_json
 from ._values import encode_plain
 
@@ -29,14 +32,17 @@ PATIENCE = 2
 class ProgressReports:
     """Those of one run. No report ever fails the job, but its answer may tell that the lease has ended."""
 
-    def __init__(self, leased: Mapping[str, Any], on_lease_end: Callable[[TribeError], None]) -> None:
+    def __init__(self, leased: Mapping[str, Any], lines: RunLog, on_lease_end: Callable[[TribeError], None]) -> None:
         self._leased = leased
+        self._lines = lines
+        lines.on_waiting = self._maybe_schedule
         self._on_lease_end = on_lease_end
         self._lock = threading.Lock()
         """Guards `_unsent`, `_sending` and `_sent_at`."""
         self._unsent: str | None = None
         """The JSON of the newest value, unless that has been sent."""
         self._sending: futures.Future[None] | None = None
+        self._started_at = time.monotonic()
         self._sent_at = -math.inf
         self._has_ended = False
 
@@ -59,35 +65,45 @@ class ProgressReports:
             return None
         return text
 
-    async def flush(self, io: IO) -> None:
+    async def flush(self, io: IO, with_lines: bool = False) -> None:
         """Sends the newest value without waiting for its turn. It gives up if an earlier request hangs."""
         # The background thread may take the value first. Its request is then the one to wait for.
         for _ in range(2):
             sending = self._sending
             if sending and not await io.wait_for_future(sending, PATIENCE):
                 return
-            if await self._maybe_send(io, pause=0):
+            if await self._maybe_send(io, with_lines):
                 return
 
-    async def end(self, io: IO) -> None:
-        """Sends the last value, and ignores later ones."""
+    async def end(self, io: IO, with_lines: bool) -> None:
+        """Sends the last value, and ignores later values and lines. `with_lines`: no settlement will take the log."""
         self._has_ended = True
-        await self.flush(io)
+        self._lines.is_open = False
+        await self.flush(io, with_lines)
+
+    def _seconds_until_due(self) -> float:
+        """Infinite: there is nothing to send."""
+        waiting_since = self._lines.waiting_since if self._unsent is None else -math.inf
+        return max(self._sent_at, waiting_since) + INTERVAL_SECONDS - time.monotonic()
 
     def _maybe_schedule(self) -> None:
-        if self._unsent is not None and not self._sending and not self._has_ended:
-            delay = max(self._sent_at + INTERVAL_SECONDS - time.monotonic(), 0)
-            run_later(self._send_in_background, delay, is_flushable=False)
+        delay = self._seconds_until_due()
+        if delay < math.inf and not self._sending and not self._has_ended:
+            run_later(self._send_in_background, max(delay, 0), is_flushable=False)
 
     def _send_in_background(self) -> None:
-        if not self._has_ended and not finish(self._maybe_send(BLOCKING, pause=INTERVAL_SECONDS)):
+        # A run that has just begun may not know yet that it is a replay.
+        with_lines = self._lines.waiting_since < math.inf and time.monotonic() >= self._started_at + INTERVAL_SECONDS
+        is_due = not self._has_ended and self._seconds_until_due() <= 0
+        if not (is_due and finish(self._maybe_send(BLOCKING, with_lines))):
             self._maybe_schedule()
 
-    async def _maybe_send(self, io: IO, pause: float) -> bool:
-        """False: there is no new value, a request is under way, or the last one began less than `pause` ago."""
+    async def _maybe_send(self, io: IO, with_lines: bool) -> bool:
+        """False: there is nothing new, or a request is under way."""
+        lines = self._lines.member() if with_lines else {}
         with self._lock:
             text = self._unsent
-            if text is None or self._sending or time.monotonic() < self._sent_at + pause:
+            if (text is None and not lines) or self._sending:
                 return False
             sending: futures.Future[None] = futures.Future()
             self._sending = sending
@@ -96,7 +112,7 @@ class ProgressReports:
 
         is_settled = False
         try:
-            is_settled = await self._send(io, text)
+            is_settled = await self._send(io, text, lines)
         finally:
             with self._lock:
                 self._sending = None
@@ -106,9 +122,9 @@ class ProgressReports:
         self._maybe_schedule()
         return True
 
-    async def _send(self, io: IO, text: str) -> bool:
+    async def _send(self, io: IO, text: str | None, lines: Mapping[str, Any]) -> bool:
         """False: another try may succeed."""
-        content = {"token": self._leased["token"], "progress": json.loads(text)}
+        content = {"token": self._leased["token"], **({} if text is None else {"progress": json.loads(text)}), **lines}
         path = f"/v1/jobs/{segment(self._leased['id'])}/extend"
         try:
             await insist(io, "POST", path, content, seconds=0, patience=PATIENCE)
@@ -118,9 +134,10 @@ class ProgressReports:
             if error.status in (404, 409):
                 self._on_lease_end(error)
             else:
-                self._warn_of_loss(error)
+                self._warn_of_loss(error, "log" if text is None else "progress")
+        self._lines.confirm(lines)
         return True
 
-    def _warn_of_loss(self, reason: object) -> None:
+    def _warn_of_loss(self, reason: object, subject: str = "progress") -> None:
         job_type = self._leased["type"]
-        warn_once(f"the progress of a job '{job_type}' is not kept: {reason}", f"progress {job_type}")
+        warn_once(f"the {subject} of a job '{job_type}' is not kept: {reason}", f"{subject} {job_type}")

@@ -12,13 +12,13 @@ from ._log import warn_once
 from ._text import to_json
 from ._values import encode_plain
 
-RESULT_BYTES_MAX = 65_536
-"""This limit applies to a job's result and to a step's."""
+RESULT_BYTES_DEFAULT = 65_536
+"""The limit of a job's result and of a step's, if the lease has no `resultMax`."""
 
 _MARK = {"$tribe": "dropped"}
 
 
-def encode_result(value: Any, job_type: str) -> Any:
+def encode_result(value: Any, job_type: str, bytes_max: int) -> Any:
     """A handler's value as plain JSON, or the mark."""
     try:
         result = encode_plain(value)
@@ -26,9 +26,9 @@ def encode_result(value: Any, job_type: str) -> Any:
         mark = mark_of_dropped(str(error))
     else:
         size = len(to_json(result).encode())
-        if size <= RESULT_BYTES_MAX:
+        if size <= bytes_max:
             return result
-        mark = {**_MARK, "bytes": size, "limit": RESULT_BYTES_MAX}
+        mark = {**_MARK, "bytes": size, "limit": bytes_max}
     warn_once(f"the result of a job '{job_type}' is not kept: {_reason_of(mark)}", f"result {job_type}")
     return mark
 

@@ -31,7 +31,8 @@ from ._io import ASYNC, IO
 from ._jobs import payload_of, registry
 from ._log import log
 from ._progress import ProgressReports
-from ._results import encode_result
+from ._results import RESULT_BYTES_DEFAULT, encode_result
+from ._run_log import Level, RunLog
 from ._sentry import job_scope, report_failure
 from ._text import segment
 from ._time import seconds_of, span_text
@@ -93,10 +94,14 @@ class LogFilter(logging.Filter):
     """
 
     def filter(self, record: logging.LogRecord) -> bool:
-        run = current_run.get(None)
-        for name, value in zip(("job_id", "job_type", "attempt"), (run.id, run.type, run.attempt) if run else "---"):
+        for name, value in filter_attributes(current_run.get(None)).items():
             vars(record).setdefault(name, value)
         return True
+
+
+def filter_attributes(run: "Run | None") -> dict[str, object]:
+    """The attributes that `LogFilter` adds to a record."""
+    return dict(zip(("job_id", "job_type", "attempt"), (run.id, run.type, run.attempt) if run else "---"))
 
 
 def time_limit_of(leased: Mapping[str, Any], handler_limit: float | None) -> float | None:
@@ -153,6 +158,7 @@ class StepState:
     """By label. None: no step has needed them yet."""
     used_labels: set[str] = dataclasses.field(default_factory=set)
     open_label: str | None = None
+    open_name: str | None = None
     has_saved: bool = False
 
 
@@ -194,8 +200,10 @@ class Run:
         self.was_interrupted = False
         self.guarded_calls = 0
         """Its calls through breakers, apart from the refused ones."""
+        self.result_bytes_max: int = leased.get("resultMax", RESULT_BYTES_DEFAULT)
+        self.lines = RunLog("log" in leased.get("accepts", ()))
         self._supervision = supervision
-        self._reports = ProgressReports(leased, self._handle_lease_end)
+        self._reports = ProgressReports(leased, self.lines, self._handle_lease_end)
         self._refusal: BaseException | None = None
         """The open breaker that the job waits for. That fails no attempt, but the handler's work is unfinished."""
         self._timeout: TimeoutError | None = None
@@ -213,6 +221,15 @@ class Run:
         that the job was cancelled, its worker stops the handler.
         """
         self._reports.report(value)
+
+    def log(self, text: str, fields: Any = None, *, level: Level = "info") -> None:
+        """Adds a line to the job's log, for `get_job_log` and the dashboard. It never waits or raises.
+
+            tribe.current_job().log("asked the model", {"tokens": 1200})
+
+        The text and the JSON of the fields may have 4 KiB each, and a job keeps its newest 64 KiB.
+        """
+        self.lines.add(text, fields, level, self.step_state.open_name)
 
     async def perform(self, io: IO) -> Ending:
         """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
@@ -237,10 +254,10 @@ class Run:
                 if self._timeout and self.error is self._timeout:
                     report_failure(self._timeout, FAILURE_LINE, self.id, self.type, self.attempt)
         with contextlib.suppress(asyncio.CancelledError):  # The handler may have left a stray one behind.
-            await self._reports.end(io)
+            await self._end_reports(io)
         current_run.reset(entered)
         assert self.ending
-        return self.ending
+        return self.ending | self.lines.member()
 
     def fail(self, error: BaseException) -> None:
         """Notes a failure. The first ending stands, unless a later failure forbids a retry, or sets its time."""
@@ -318,15 +335,22 @@ class Run:
         if route == "wait":  # It may end the lease.
             await self._reports.flush(io)
         method = "GET" if content is None else "POST"
-        body = content and {"token": self.token, **content}
+        body = content and {"token": self.token, **content, **self.lines.member()}
         path = f"/v1/jobs/{segment(self.id)}/{route}"
         seconds = self._supervision.lease_seconds if self._supervision else UNSUPERVISED_SECONDS
         while True:
             try:
-                return await insist(io, method, path, body, headers=headers, seconds=seconds)
+                answer = await insist(io, method, path, body, headers=headers, seconds=seconds)
             except Unavailable as error:
                 if not (self._supervision and is_outage(error)) or self.ending or self.is_worker_ending:
                     raise
+            else:
+                self.lines.confirm(body or {})
+                return answer
+
+    async def _end_reports(self, io: IO) -> None:
+        assert self.ending
+        await self._reports.end(io, with_lines=self.ending["outcome"] == "wait")
 
     def _handle_lease_end(self, refusal: TribeError) -> None:
         """A run with an ending needs no stopping, and its own wait may be what has ended the lease."""
@@ -368,7 +392,7 @@ class Run:
         return retry_of(error) is not None and self.counted_attempt < self.max_attempts
 
     def _kept_result(self, value: Any) -> dict[str, Any]:
-        return {"result": encode_result(value, self.type)} if self.job.keep_result else {}
+        return {"result": encode_result(value, self.type, self.result_bytes_max)} if self.job.keep_result else {}
 
     def _with_open_step(self, message: str) -> str:
         """The dashboard reads this ending."""

@@ -15,7 +15,6 @@ from ._io import IO
 from ._key_templates import has_address
 from ._log import log, warn_once
 from ._marks import unmarked
-from ._results import RESULT_BYTES_MAX
 from ._runs import Run, step_checks, work_watches
 from ._sentry import report_failure
 from ._text import is_name, segment, to_json
@@ -55,6 +54,7 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
 
     state.used_labels.add(label)
     state.open_label = label
+    state.open_name = name
     run.key = f"{run.id}:{segment(name)}"
     try:
         for check in step_checks:
@@ -65,6 +65,7 @@ def open_step(run: Run, name: str, is_wait: bool = False) -> Iterator[str]:
         raise
     finally:
         state.open_label = None
+        state.open_name = None
         run.key = run.id
 
 
@@ -83,11 +84,23 @@ async def find_saved(io: IO, run: Run, label: str) -> SavedStep | None:
     if state.stored is None:
         steps = (await _ask_node(io, run, label, "steps"))["steps"]
         state.stored = {label_of(step["state"] != "done", step["name"]): step for step in steps}
+        run.lines.expect_replays(sum(map(_was_reached, steps)))
     if run.ending:
         raise Stopped
     if label not in state.stored and len(state.stored) >= STEPS_MAX:
         run.discard(f"The {label} cannot be kept; a job has up to {STEPS_MAX} steps")
-    return state.stored.get(label)
+
+    saved = state.stored.get(label)
+    if saved is None:
+        run.lines.expect_replays(0)
+    elif _was_reached(saved):
+        run.lines.note_replay()
+    return saved
+
+
+def _was_reached(step: SavedStep) -> bool:
+    """Whether an earlier run got as far as this step. A notification may have come before its wait."""
+    return step["state"] != "notified" or "runAt" in step
 
 
 async def find_or_perform(io: IO, run: Run, label: str, perform: Callable[[], Awaitable[SavedStep]]) -> SavedStep:
@@ -205,8 +218,8 @@ class WorkStep:
         return await self._save_result(io, {FAILURE_MARK: {"name": words["class"], "message": words["message"]}})
 
     async def _save_result(self, io: IO, result: Any) -> SavedStep:
-        if len(to_json(result).encode()) > RESULT_BYTES_MAX:
-            self._run.discard(f"The result of the {self._label} has more than 64 KiB")
+        if len(to_json(result).encode()) > self._run.result_bytes_max:
+            self._run.discard(f"The result of the {self._label} has more than {self._run.result_bytes_max // 1024} KiB")
         return await save_step(io, self._run, self._label, "step", {"name": self._name, "result": result})
 
     def _encode_result(self, value: Any) -> Any:

@@ -69,7 +69,7 @@ def run(name: str, work: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -
         payment = step.run("charge", charge, order)
 
     A step that is cut off runs again with the same `current_job().key`, so pass that on as an idempotency key. An error
-    fails the attempt, even if you catch it. The result travels as up to 64 KiB of JSON, and comes back as the type that
+    fails the attempt, even if you catch it. The result travels as up to 1 MiB of JSON, and comes back as the type that
     `work` is annotated to return.
     """
     return cast(T, finish(WorkStep(current_job(), name, work, args, kwargs).settle(BLOCKING)))

@@ -28,6 +28,7 @@ __all__ = ["Call", "Captured", "Drained", "Rehearsed", "adrain", "arun", "captur
 
 _DRAIN_RUNS_MAX = 10_000
 _LEASE_QUEUES_MAX = 100
+_LEASE_OFFERS = {"accepts": ["log"], "resultMax": 1 << 20}
 
 _job_numbers = itertools.count(1)
 
@@ -55,6 +56,8 @@ class Rehearsed(list[str]):
 
     result: Any = None
     """The handler's return value, with or without `keep_result`."""
+    log: list[dict[str, Any]]
+    """The lines that the job has logged, each with `time`, `level` and `text`, and maybe `fields`, `step` and `cut`."""
 
 
 async def _run(
@@ -86,9 +89,10 @@ class _Rehearsal:
             raise LookupError(f"No job '{body['type']}' is declared; import its module")
         self._leased = {
             "id": f"{next(_job_numbers):016x}", "queue": "default", **body, "attempt": 1, "maxAttempts": 1,
-            "enqueuedAt": datetime.now(UTC).isoformat(),
+            "enqueuedAt": datetime.now(UTC).isoformat(), **_LEASE_OFFERS,
         }
         self.on_progress = on_progress
+        self.log: list[dict[str, Any]] = []
         self._events = events
         self._steps: list[dict[str, Any]] = []
         self._new_children: list[dict[str, Any]] = []
@@ -109,13 +113,14 @@ class _Rehearsal:
             if ending["outcome"] == "complete":
                 rehearsed = Rehearsed(step["name"] for step in self._steps)
                 rehearsed.result = one.returned
+                rehearsed.log = self.log
                 return rehearsed
 
     def answer(self, route: str, content: Mapping[str, Any]) -> dict[str, Any]:
         if route == "steps":
             return {"steps": _copy_of(self._steps)}
         if route == "wait":
-            self._steps.append({**content, **self._end_of_wait(content)})
+            self._steps.append({**content, "runAt": self._leased["enqueuedAt"], **self._end_of_wait(content)})
             return {"state": "waiting"}
 
         result = content.get("result")
@@ -142,6 +147,7 @@ class _RehearsedRun(Run):
         super().__init__(leased)
         self._rehearsal = rehearsal
         self.returned: Any = None
+        self.lines.on_waiting = lambda: None  # There is no node to send them to.
 
     def progress(self, value: Any) -> None:
         if text := self._reports.text_of(value):
@@ -151,11 +157,21 @@ class _RehearsedRun(Run):
         self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
     ) -> dict[str, Any]:
         await io.sleep(0)  # As with a node, other tasks get a turn, so steps that overlap are noticed.
+        if content:
+            self._hand_over_lines()
         return self._rehearsal.answer(route, content or {})
 
     async def _call_handler(self, io: IO) -> Any:
         self.returned = await super()._call_handler(io)
         return self.returned
+
+    async def _end_reports(self, io: IO) -> None:
+        self._hand_over_lines()
+
+    def _hand_over_lines(self) -> None:
+        if member := self.lines.member():
+            self._rehearsal.log += member["log"]["lines"]
+            self.lines.confirm(member)
 
 
 def _copy_of(data: Any) -> Any:

@@ -19,6 +19,11 @@ def echo(*args, **kwargs):
 
 
 @task
+def pad(length):
+    return "x" * length
+
+
+@task
 async def count_groups():
     return await Group.objects.acount()
 

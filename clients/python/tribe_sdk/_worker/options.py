@@ -7,6 +7,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
+from .._log_handler import JobLogHandler
 from .._runs import current_run
 from .._time import seconds_of
 
@@ -79,15 +80,23 @@ def add_worker_flags(parser: argparse.ArgumentParser) -> None:
 
 
 def set_up_logging(level: str) -> None:
-    """Leaves alone the handlers that the application has set up."""
+    """Leaves alone the handlers that the application has set up. A `JobLogHandler` does not replace the console."""
     log = logging.getLogger("tribe")
     # By default, `dictConfig` disables every logger that exists, and in a runner this one always does.
     log.disabled = False
-    if not log.hasHandlers():
+    if all(isinstance(handler, JobLogHandler) for handler in _handlers_of(log)):
         handler = logging.StreamHandler()
         handler.addFilter(lambda record: not _is_printed_elsewhere(record))
         handler.addFilter(_name_job)
-        logging.basicConfig(level=level.upper(), format=LOG_FORMAT, handlers=[handler])
+        handler.setFormatter(logging.Formatter(LOG_FORMAT))
+        if all(isinstance(each, JobLogHandler) for each in logging.root.handlers):
+            logging.root.addHandler(handler)
+            logging.root.setLevel(level.upper())
+
+
+def _handlers_of(logger: logging.Logger) -> list[logging.Handler]:
+    """All that get its records."""
+    return logger.handlers + (_handlers_of(logger.parent) if logger.parent and logger.propagate else [])
 
 
 def _name_job(record: logging.LogRecord) -> bool:

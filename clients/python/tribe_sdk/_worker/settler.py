@@ -10,9 +10,11 @@ from .._errors import TribeError, Unavailable
 from .._io import ASYNC
 from .._log import log, warn_once
 from .._results import is_dropped, mark_of_dropped
+from .._text import to_json
 
 BATCH_MAX = 200
-"""A result has up to 64 KiB, and a node takes 16 MiB at once."""
+BATCH_CHARACTERS_MAX = 1 << 20
+"""Of JSON. A node takes 16 MiB at once, but a report has a fixed time limit, which a slow uplink must meet."""
 RENEWALS_MAX = 1000
 BACKLOG_MAX = 1000
 """With so many endings unreported, the worker takes no more jobs."""
@@ -25,6 +27,7 @@ Settlement = dict[str, Any]
 @dataclasses.dataclass
 class _Pending:
     settlement: Settlement
+    length: int
     deadline: float
     """It counts only while the worker is stopping."""
 
@@ -46,14 +49,14 @@ class Settler:
 
     def add(self, settlement: Settlement) -> None:
         """It is kept until a node answers, because what is done but not noted would be done again."""
-        self._pending.append(_Pending(settlement, time.monotonic() + self._lease_seconds))
+        self._pending.append(_Pending(settlement, len(to_json(settlement)), time.monotonic() + self._lease_seconds))
         self.is_idle.clear()
         self._has_work.set()
 
     async def run(self) -> None:
         while True:
             await self._has_work.wait()
-            batch = [self._pending.popleft() for _ in range(min(len(self._pending), BATCH_MAX))]
+            batch = self._take_batch()
             statuses = await self._send([each.settlement for each in batch])
 
             for each, status in zip(batch, statuses):
@@ -88,6 +91,15 @@ class Settler:
             await asyncio.sleep(REPEAT_PAUSE)
         return lost
 
+    def _take_batch(self) -> list[_Pending]:
+        """At least one."""
+        batch = [self._pending.popleft()]
+        length = batch[0].length
+        while self._pending and len(batch) < BATCH_MAX and length + self._pending[0].length <= BATCH_CHARACTERS_MAX:
+            batch.append(self._pending.popleft())
+            length += batch[-1].length
+        return batch
+
     async def _send(self, batch: list[Settlement]) -> list[int]:
         """Returns a status for each."""
         try:
@@ -105,6 +117,8 @@ class Settler:
         # One invalid settlement, such as a result that is nested too deeply, gets the whole batch refused.
         if len(batch) > 1:
             return [status for each in batch for status in await self._send([each])]
+        if batch[0].pop("log", None):
+            return await self._send(batch)
         if "result" not in batch[0] or is_dropped(batch[0]["result"]):
             return [refusal.status]
         warn_once(f"the result of a job is not kept: {refusal}", "refused result")
