@@ -109,7 +109,7 @@ def test_a_webhook_with_a_wrong_payload_keeps_its_place_in_its_sequence(
     assert shop.run("return kept.ran") == [
         "record 1", "apply 1", "record two", "apply 2", "record 3", "apply 3", "record 4", "apply 4"]
     wait_for_text(page, "Completed", ".headline")
-    assert "Edited" in texts(page, ".facts dt") and "Edit…" not in texts(page, "button")
+    assert "Edited" in texts(page, ".facts dt")
     assert look(client, jobs[1])["edits"] == 1 and page.errors == []
 
 

@@ -94,7 +94,8 @@ def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, 
         wait_for_text(page, MARKUP, f"section[aria-label='{card}']")
     judge(page, "jobs-workers")
     show(page, "jobs?tab=workers&queue=mail")
-    page.wait(f"{rows('Run times')}.map((row) => row.cells[0].textContent).join() === 'send_emailmail'", "one queue")
+    page.wait(f"{rows('Run times')}.map((row) => row.querySelector('small').textContent).join() === 'mail,mail'",
+              "one queue, with the type that has only failed")
     show(page, "jobs")
     wait_for_text(page, MARKUP, "section[aria-label='Find jobs']")
     wait_for_text(page, f"SMTPError: {ERROR['message']}")

@@ -137,22 +137,22 @@ def test_questions_about_many_jobs_warn_of_reruns_and_waits(browser, node, clien
         return [warning for warning in (RERUN_WARNING, WAITS_WARNING) if warning in text]
 
     for view, count, whole, selected, expected in [
-        ("state=completed", 1, None, "Retry 1 job", [RERUN_WARNING]),
+        ("state=completed", 1, "Retry all", "Retry 1 job", [RERUN_WARNING]),
         ("state=scheduled", 1, "Run all now", "Retry 1 job", [WAITS_WARNING]),
         ("state=dead", 1, "Retry all", "Retry 1 job", []),
-        ("queue=mail", 3, None, "Retry 3 jobs", [RERUN_WARNING, WAITS_WARNING]),
+        ("queue=mail", 3, "Retry all", "Retry 3 jobs", [RERUN_WARNING, WAITS_WARNING]),
     ]:
         show(page, "overview")
         show(page, f"jobs?{view}")
         page.wait(f"{rows('Jobs')}.length === {count}", "the jobs are listed")
-        assert (warnings_of(whole) if whole else texts(page, ".sweeps button")) == [], view
+        assert warnings_of(whole) == [warning for warning in expected if warning == RERUN_WARNING], view
         page.evaluate("document.querySelector('thead input').click()")
         assert warnings_of(selected) == expected, view
     assert warnings_of("Cancel 1 job") == [] and retries(page) == []
 
     confirm(page, "Retry 3 jobs")
     wait_for_text(page, "3 jobs will run again.", ".news")
-    assert sorted(url.endswith("?force=true") for url in retries(page)) == [False, True, True]
+    assert sorted(url.partition("?")[2] for url in retries(page)) == ["", "completed=true", "force=true"]
 
 
 def test_run_all_now_ends_no_wait(browser, node, client):
@@ -228,8 +228,9 @@ def test_cancelled_jobs_say_why_and_retry_all_leaves_out_the_replaced(browser, n
     assert "replaced" not in look(client, replaced[0])
 
     show(page, "overview")
-    page.wait("document.querySelector('.samples .warn')?.textContent === 'expired'", "the chart names its line")
-    page.wait("document.querySelector('.line.warn').getAttribute('d')", "the line has points")
+    chart = "document.querySelector('.plot:has([aria-label^=\"Jobs completed\"])')"
+    page.wait(f"{chart}.querySelector('.samples .warn').textContent === 'expired'", "the chart names its line")
+    page.wait(f"{chart}.querySelector('.line.warn').getAttribute('d')", "the line has points")
     judge(page, "overview-expired")
     assert page.errors == []
 

@@ -127,6 +127,15 @@ static const uint8_t views_keys_js[] = {
 static const uint8_t timeline_css[] = {
 #embed "../../Node/Dashboard/timeline.css"
 };
+static const uint8_t views_log_js[] = {
+#embed "../../Node/Dashboard/views/log.js"
+};
+static const uint8_t views_period_js[] = {
+#embed "../../Node/Dashboard/views/period.js"
+};
+static const uint8_t log_css[] = {
+#embed "../../Node/Dashboard/log.css"
+};
 static const uint8_t tribe_ts[] = {
 #embed "../../../clients/typescript/dist/tribe.ts"
 };
@@ -184,6 +193,9 @@ static const tribe_asset assets[] = {
     ASSET("page/views/waits.js", views_waits_js),
     ASSET("page/views/keys.js", views_keys_js),
     ASSET("page/timeline.css", timeline_css),
+    ASSET("page/views/log.js", views_log_js),
+    ASSET("page/views/period.js", views_period_js),
+    ASSET("page/log.css", log_css),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),

@@ -80,6 +80,9 @@ const day = new Intl.DateTimeFormat('en-GB', {
   hourCycle: 'h23'
 })
 
+const exactClock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' })
+
+export const secondOfDay = (time) => exactClock.format(new Date(time))
 export const hour = (time) => clock.format(new Date(time))
 /** Returns a formatter for the times of a plot, which includes the day if the plot spans several. */
 export const moments = (times) => (times.at(-1) - times[0] > 86_400_000 ? (time) => day.format(new Date(time)) : hour)

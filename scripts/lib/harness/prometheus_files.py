@@ -139,6 +139,15 @@ BOARD = {
             ("{{queue}}", 'sum by (queue) (rate(tribe_jobs_completed_total{queue="(others)"}[$__rate_interval]))'))),
         Panel("Open breakers", "short", (("{{name}}", "max by (name) (tribe_breaker_open)"),)),
     ],
+    # The gauges are exact to about 3 %. The histograms' buckets cannot tell three seconds from five.
+    "Times of jobs": [
+        Panel("Wait, from due to started", "s", (
+            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_wait_seconds{quantile="0.5"})'),
+            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_wait_seconds{quantile="0.95"})'))),
+        Panel("Run time", "s", (
+            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_run_seconds{quantile="0.5"})'),
+            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_run_seconds{quantile="0.95"})'))),
+    ],
     "Nodes": [
         Panel("Memory", "percentunit", (("{{instance}}", "tribe_memory_usage_ratio"),)),
         Panel("Processor", "percentunit", (("{{instance}}", "rate(process_cpu_seconds_total[$__rate_interval])"),)),

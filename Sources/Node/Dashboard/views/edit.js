@@ -1,7 +1,7 @@
 // Editing a job in place: its payload, or the result of one step.
 
 import { h } from '../dom.js'
-import { get, getText, post } from '../api.js'
+import { get, post } from '../api.js'
 import { listOf } from '../format.js'
 import { ask, shape } from '../parts.js'
 import { compact, indent, objectSource, sourceAt } from '../source.js'
@@ -25,7 +25,7 @@ const editorRowsMin = 3
 const editorRowsMax = 12
 
 /** @param {Job} job */
-const canEdit = ({ type, state }) => type !== 'qstash' && state !== 'leased' && state !== 'completed'
+const canEdit = ({ type, state }) => type !== 'qstash' && state !== 'leased'
 
 /** @param {Job} job */
 export const canEditPayload = (job) => canEdit(job) && job.payload !== 'REDACTED'
@@ -46,8 +46,7 @@ export function canEditStep(job, { name, isWait }) {
 export async function editPayload(job) {
   const whole = sourceAt(job.source, 'payload')
   const parent = isFollowUp(job, whole) && sourceAt(whole, 'parent')
-  const submit = async ({ value }) => {
-    await refuseNewerPayload(job)
+  const submit = ({ value }) => {
     const payload = compact(value)
     return sendEdit(job, { payload: parent ? objectSource({ payload, parent }) : payload })
   }
@@ -124,15 +123,8 @@ const laterStep = 'A later step may have used the old value, and stays as it is'
 const laterSteps = 'Later steps may have used the old value, and stay as they are'
 const namesWarning = 'If the handler names a step after this value, that step gets a new name and runs again.'
 
-/** `debounce`, `replace` and schedules change a payload without an edit, which `if` would miss. @param {Job} job */
-async function refuseNewerPayload({ id, edits, source }) {
-  const current = await getText(`/v1/jobs/${id}`)
-  if (JSON.parse(current).edits !== edits || sourceAt(current, 'payload') === sourceAt(source, 'payload')) return
-  throw new Error('This job has got a newer payload since you opened the dialog. Close it to see the current value.')
-}
-
 /**
- * With `if`, the node refuses to overwrite an edit that the user has not seen.
+ * With `if`, the node refuses to overwrite an edit or a payload that the user has not seen.
  * @param {Job} job
  * @param {Record<string, string>} sources Fields that are JSON already.
  * @param {object} [values]
@@ -143,6 +135,9 @@ async function sendEdit({ id, edits = 0 }, sources, values) {
   } catch (error) {
     const current = error.status === 409 && (await get(`/v1/jobs/${id}`).catch(() => null))
     if (!current || (current.edits ?? 0) === edits) throw error
-    throw new Error('This job has been edited since you opened the dialog. Close it to see the current value.')
+    throw new Error(
+      'This job has been edited since you opened the dialog, or has got a newer payload. ' +
+        'Close the dialog to see the current value.'
+    )
   }
 }

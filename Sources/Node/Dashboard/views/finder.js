@@ -7,13 +7,14 @@ import { page, Resource } from '../live.js'
 import { button, empty, field, section, shape, table } from '../parts.js'
 import { enqueueNew } from './enqueue.js'
 import { isBlocking, isOver, jobStates, stateOfJob } from './job.js'
+import { fieldText, hasPeriod, parseTime, periodText, timeHint } from './period.js'
 import { gaps, itemsOf } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
 import { waitOf } from './waits.js'
 
 /**
  * @typedef {'queue' | 'state' | 'type' | 'tag' | 'parent' | 'sequence' | 'key' | 'since' | 'search'} FilterName
- * @typedef {Partial<Record<FilterName, string>>} Filter
+ * @typedef {Partial<Record<FilterName, string>> & import('./period.js').Period} Filter
  */
 
 const spans = [
@@ -45,8 +46,8 @@ let trail = []
  * @param {Filter} here
  * @returns {boolean} Whether the list is new.
  */
-export function startList({ queue, state, type, tag, parent, sequence, key, since, search }) {
-  const asked = { queue, state, type, tag, parent, sequence, key, since, search }
+export function startList({ queue, state, type, tag, parent, sequence, key, since, search, endedAfter, endedBefore }) {
+  const asked = { queue, state, type, tag, parent, sequence, key, since, search, endedAfter, endedBefore }
   if (list && JSON.stringify(asked) === JSON.stringify(filter)) return false
 
   from = since ? new Date(Date.now() - since * 1000).toISOString() : null
@@ -125,11 +126,12 @@ export function finder(queues) {
     filter.parent && parentLine(),
     filter.sequence && sequenceLine(),
     filter.key && keyLine(),
+    hasPeriod(filter) && periodLine(),
     trouble,
     rows.length > 0
       ? [
           sweeps(rows, hasFilter && wanted(), reloadList),
-          table('Jobs', [selectionColumn(rows), ...columns], rows, (row) => row.id)
+          table('Jobs', [selectionColumn(rows), ...columns()], rows, (row) => row.id)
         ]
       : !trouble && empty(nothing(hasFilter)),
     pages()
@@ -161,7 +163,7 @@ const stateChoices = [
 function startCounting() {
   matches?.stop()
   matches = null
-  if (!['type', 'tag', 'parent', 'sequence', 'key', 'since', 'search'].some((name) => filter[name])) return
+  if (!Object.values({ ...filter, queue: null, state: null }).some(Boolean)) return
 
   const load = async (signal) => {
     const { items, next, missing, requests } = await loadJobs({ ...wanted(), state: null }, null, matchesMax, signal)
@@ -182,6 +184,12 @@ function countsOf(queues) {
   return { amounts: isComplete ? chosen.flatMap(({ counts }) => Object.entries(counts)) : null }
 }
 
+function isOffered({ state }) {
+  if (hasPeriod(filter)) return !state || isOver(state)
+  // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
+  return state !== 'unfinished' || Boolean(filter.parent)
+}
+
 /** @param {Resource} queues */
 function stateLinks(queues) {
   const { amounts, isPartial } = countsOf(queues)
@@ -200,8 +208,7 @@ function stateLinks(queues) {
   }
   return h.nav(
     { class: 'states', 'aria-label': 'Jobs by state', key: 'states' },
-    // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
-    stateChoices.filter(({ state }) => state !== 'unfinished' || filter.parent).map(link),
+    stateChoices.filter(isOffered).map(link),
     isPartial && h.small('These count only the first matches. Choose a state to list all its matches.')
   )
 }
@@ -223,19 +230,26 @@ export function queueOptions(queues, chosen) {
 function form(queues) {
   const change = (event) => {
     event.preventDefault()
-    const { text, search, queue, tag, since } = Object.fromEntries(
-      new FormData(event.currentTarget.form ?? event.currentTarget)
-    )
+    const fields = event.currentTarget.form ?? event.currentTarget
+    const { text, search, queue, tag, since } = Object.fromEntries(new FormData(fields))
+    const endedAfter = readTime(fields.endedAfter)
+    const period = { endedAfter, endedBefore: readTime(fields.endedBefore, endedAfter) }
+    if (!fields.reportValidity()) return
+
+    const state = hasPeriod(period) && !isOver(filter.state) ? null : filter.state
     const type = text.trim()
     // A sequence or a limit key belongs to its queue.
     const { sequence, key } = queue === filter.queue ? filter : {}
     const former = location.hash
     location.hash = idPattern.test(type)
       ? address(type)
-      : address(null, { type, search: search.trim(), queue, tag: tag.trim(), sequence, key, since })
+      : address(null, { state, type, search: search.trim(), queue, tag: tag.trim(), sequence, key, since, ...period })
     if (event.type === 'submit' && location.hash === former) reloadList()
   }
   const input = (name, label, more) => field({ name, label, value: filter[name] ?? '', onchange: change, ...more })
+  const oninput = ({ target }) => target.setCustomValidity('')
+  const time = (name, label, placeholder) =>
+    input(name, label, { value: fieldText(filter[name]), placeholder, oninput })
   const searchLabel = ['Payload or error', h.kbd({ 'aria-hidden': 'true' }, '/')]
   return h.form(
     { class: 'search', role: 'search', key: 'search', onsubmit: change },
@@ -244,9 +258,25 @@ function form(queues) {
     input('queue', 'Queue', { options: queueOptions(queues, filter.queue) }),
     input('tag', 'Tag', { type: 'search' }),
     input('since', 'Enqueued', { options: spans }),
+    time('endedAfter', 'Ended after', '14:05, or 30m'),
+    time('endedBefore', 'Ended before', '14:40, or 5m'),
     h.button({ class: 'unseen' }, 'Search')
   )
 }
+
+/** Marks the field as invalid if it holds no time. @type {(input: HTMLInputElement, start?: ?string) => ?string} */
+function readTime(input, start) {
+  const time = parseTime(input.value, filter[input.name], start)
+  input.setCustomValidity(time === null ? timeHint : '')
+  return time
+}
+
+const periodLine = () =>
+  h.p(
+    { class: 'narrowed period', key: 'period' },
+    h.span(`Only jobs that ${periodText(filter)}.`),
+    h.a({ href: address(null, { endedAfter: null, endedBefore: null }) }, 'Show other jobs too')
+  )
 
 const parentLine = () =>
   h.p(
@@ -275,14 +305,14 @@ const keyLine = () =>
 
 // MARK: List
 
-const columns = [
+const columns = () => [
   { name: 'State', cell: stateOfJob },
   {
     name: 'Type',
     class: 'rest',
     cell: (row) => [
       h.a({ class: 'name', href: address(row.id), 'data-job': row.id }, row.type),
-      h.span({ class: 'phone zero' }, `${row.queue}, ${ago(row.enqueuedAt)}`),
+      h.span({ class: 'phone zero' }, `${row.queue}, `, timeColumn().cell(row)),
       standing(row),
       row.payloadStart && row.payloadStart !== 'null' && h.small({ class: 'brief payload' }, row.payloadStart),
       row.lastError && h.small([row.lastError.class, row.lastError.message].filter(Boolean).join(': '))
@@ -295,13 +325,21 @@ const columns = [
     class: 'id',
     cell: (row) => (row.attempt > 0 ? `${row.attempt} of ${row.maxAttempts}` : '–')
   },
-  {
-    name: 'Enqueued',
-    class: 'more',
-    cell: (row) => h.time({ datetime: row.enqueuedAt, title: full(row.enqueuedAt) }, ago(row.enqueuedAt))
-  },
+  timeColumn(),
   { name: 'Id', class: 'id', cell: (row) => h.code(row.id) }
 ]
+
+const timeColumn = () => (hasPeriod(filter) ? endedColumn : enqueuedColumn)
+const enqueuedColumn = {
+  name: 'Enqueued',
+  class: 'more',
+  cell: (row) => h.time({ datetime: row.enqueuedAt, title: full(row.enqueuedAt) }, ago(row.enqueuedAt))
+}
+const endedColumn = {
+  name: 'Ended',
+  class: 'more',
+  cell: (row) => h.time({ datetime: row.finishedAt, title: ago(row.finishedAt) }, full(row.finishedAt))
+}
 
 /** The reason why a listed job waits, or the jobs that it holds up. */
 function standing(row) {

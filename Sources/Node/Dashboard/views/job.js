@@ -9,6 +9,7 @@ import { attemptList, isFailure } from './attempts.js'
 import { canEditPayload, canEditStep, editPayload, editStep } from './edit.js'
 import { canCopy, enqueueCopy } from './enqueue.js'
 import { jobsAddress, keyNotice, loadKeyOf } from './keys.js'
+import { logSection } from './log.js'
 import { awaited, pageOfRows, rerunText, stepList, stepsToRerun, workflowOf } from './steps.js'
 import { attemptTimeline, stepTimeline } from './timeline.js'
 import { firstJobLink, ownAttemptText, timeUntil, waitOf } from './waits.js'
@@ -37,18 +38,21 @@ export function stateOfJob({ state: name, expired, replaced }) {
 
 /**
  * Fails with 409 if the job has changed since it was read. It could otherwise run twice, or skip its next wait.
- * @param {boolean} [isForced] Only after the user was told what that does. Without it, the node spares a job that has
- *   completed, is in a wait, or was taken over by a newer one, and a job whose sequence has gone on.
+ * @param {boolean} [isForced] Only after the user was told what that does. Without it, the node spares a job that is
+ *   in a wait or was taken over by a newer one, and a job whose sequence has gone on.
  * @param {string} [from] The first saved step that is to run again.
  */
-export const retryJob = ({ id, state: seen, runAt, finishedAt }, isForced = false, from = undefined) =>
-  post(`/v1/jobs/${id}/retry${isForced ? '?force=true' : ''}`, { if: { state: seen, at: runAt ?? finishedAt }, from })
+export function retryJob({ id, state: seen, runAt, finishedAt }, isForced = false, from = undefined) {
+  const parameters = query(isForced ? { force: true } : { completed: seen === 'completed' || null })
+  return post(`/v1/jobs/${id}/retry${parameters}`, { if: { state: seen, at: runAt ?? finishedAt }, from })
+}
 
 export const isSpared = (error) => error.code === 'job_spared'
 
 export const rerunWarning = "A completed job's work may be done a second time."
 export const replacedWarning = "A replaced job may repeat the newer job's work, or undo it with an older payload."
 export const sequenceWarning = 'A job whose sequence has gone on joins its end, so it runs out of order.'
+const replayNote = 'Its saved steps only replay their results. “Rerun from here…” runs a step again.'
 const waitWarning = 'The wait will end as if its time were up.'
 
 /**
@@ -62,7 +66,7 @@ export const cancelJob = ({ id }, children) => post(`/v1/jobs/${id}/cancel${quer
  * is the job that it waits behind, if that can be read. While it waits for its limit, `limitKey` has that key's
  * figures. `source` and `stepsSource` are the node's responses as text.
  * @param {string} id
- * @param {?object} former The previous result. Steps can take 1 MiB, and only an edit changes those of a finished job.
+ * @param {?object} former The previous result. Steps can take 4 MiB, and only an edit changes those of a finished job.
  * @param {AbortSignal} signal
  */
 export async function loadJob(id, former, signal) {
@@ -83,12 +87,11 @@ export async function loadJob(id, former, signal) {
 }
 
 /**
- * @param {string} id
- * @param {import('../live.js').Resource} job
+ * @param {{ id: string, job: import('../live.js').Resource, log: import('../live.js').Resource }} opened
  * @param {string} back The address of the list.
  * @param {() => void} changed Called after each action on the job.
  */
-export function jobDetails(id, job, back, changed) {
+export function jobDetails({ id, job, log }, back, changed) {
   const found = job.data
   const more = {
     class: 'card details job',
@@ -123,6 +126,8 @@ export function jobDetails(id, job, back, changed) {
     facts(found, hasSteps),
     found.children && children(found),
     hasSteps ? stepTimeline(found, workflow, shown.rows) : attemptTimeline(found.attempts),
+    // While the job cannot be read, one message is enough.
+    logSection(job.problem ? { data: log.data } : log, found.attempts),
     h.div(
       { class: 'halves', key: 'halves' },
       hasSteps && stepList(found, workflow, shown, (row) => stepActions(job, row, changed)),
@@ -245,8 +250,12 @@ async function retry(job, found, changed) {
   const question = retryQuestion(found)
   if (question && !(await ask(question))) return
   const send = () => (question ? retryJob(found, true) : retryOrAsk(found))
-  await act(job, changed, send, (answer) => `${found.type} ${answer ? 'will run again' : 'was left alone'}.`)
+  const news = (answer) => `${found.type} ${answer ? `will run again.${replayText(found)}` : 'was left alone.'}`
+  await act(job, changed, send, news)
 }
+
+const replayText = ({ state: now, steps }) =>
+  isOver(now) && steps.some((step) => step.state === 'done') ? ` ${replayNote}` : ''
 
 /** @type {(job: { id: string }, label: string, name: string, action: () => Promise<void>) => unknown} */
 const quietButton = ({ id }, label, name, action) =>
@@ -325,7 +334,7 @@ function retryQuestion(job) {
   if (job.replaced) return overrideQuestion(`${job.type} was replaced by a newer job. ${replacedWarning}`)
   if (job.state === 'completed') {
     const text = `${job.type} has completed. ${rerunWarning}${job.sequence ? ` ${sequenceWarning}` : ''}`
-    return { title: 'Run this job again?', text, action: 'Run again' }
+    return { title: 'Run this job again?', text: text + replayText(job), action: 'Run again' }
   }
 
   const wait = openWait(job)

@@ -8,6 +8,7 @@ import { badge } from '../parts.js'
 import { isAboutJobs } from '../trouble.js'
 import { address, finder, queueOptions, reloadList, startList, stopList } from './finder.js'
 import { jobDetails, loadJob } from './job.js'
+import { watchLog } from './log.js'
 import { loadOutboxes, outboxTable, outboxTrouble } from './outbox.js'
 import { lacksWorkers, loadQueues, queueTable, queueTrouble, watchUnserved } from './queues.js'
 import { itemsOf, loadSchedules, scheduleTable, stall } from './schedules.js'
@@ -25,7 +26,10 @@ let outboxes = null
 let workers = null
 /** @type {?Resource} */
 let runTimes = null
-/** The opened job, and how far the list was scrolled before. @type {?{ id: string, job: Resource, top: number }} */
+/**
+ * The opened job, and how far the list was scrolled before.
+ * @type {?{ id: string, job: Resource, log: Resource, top: number }}
+ */
 let opened = null
 /** Moves the focus once the page is drawn. @type {?() => void} */
 let afterDraw = null
@@ -37,7 +41,7 @@ const tabs = {
   jobs: {
     title: 'Jobs',
     tones: () => [],
-    draw: () => (opened ? jobDetails(opened.id, opened.job, address(null), reloadList) : finder(queues))
+    draw: () => (opened ? jobDetails(opened, address(null), reloadList) : finder(queues))
   },
   queues: {
     title: 'Queues',
@@ -91,9 +95,9 @@ export const jobs = {
     addEventListener('keydown', handleKey)
     return () => {
       removeEventListener('keydown', handleKey)
-      for (const resource of [queues, schedules, outboxes, unserved, workers, runTimes, opened?.job]) resource?.stop()
+      for (const resource of [queues, schedules, outboxes, unserved, workers, runTimes]) resource?.stop()
       stopList()
-      opened = null
+      openJob(null)
     }
   },
   moved: adopt,
@@ -132,6 +136,7 @@ function openJob(id) {
   if ((id || undefined) === opened?.id) return
   const top = opened?.top ?? scrollY
   opened?.job.stop()
+  opened?.log.stop()
   opened = null
   if (!id) return
 
@@ -139,10 +144,12 @@ function openJob(id) {
   const job = new Resource(async (signal) => {
     latest = await loadJob(id, latest, signal)
     // Clients send progress once a second, and it should show within two.
-    job.interval = latest.state === 'leased' ? 700 : 2_000
+    const pause = latest.state === 'leased' ? 700 : 2_000
+    // A job and its steps can have several MiB. Each MiB adds a second.
+    job.interval = pause + (latest.source.length + (latest.stepsSource?.length ?? 0)) / 1_000
     return latest
   }, 2_000)
-  opened = { id, top, job }
+  opened = { id, top, job, log: watchLog(id) }
   scrollTo(0, 0)
 }
 

@@ -2,7 +2,7 @@
 
 import { h } from '../dom.js'
 import { get, post, query, request, segment } from '../api.js'
-import { ago, count, exact, full, plural } from '../format.js'
+import { ago, count, exact, full, milliseconds, plural } from '../format.js'
 import { live, line, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, problem, section, state as stateMark, table, tell } from '../parts.js'
@@ -52,6 +52,7 @@ export const queue = {
             keyTable(() => shown.refresh()),
             sequenceTable(shown.data),
             failures(shown.data),
+            timeCharts(shown.data),
             h.div({ class: 'columns', key: 'settings' }, limits(shown.data), target(shown.data))
           ]
         : empty('Loading…'))
@@ -212,6 +213,21 @@ function chart(name) {
     { name: 'retrying', values: line(`retrying:${name}`), tone: 'bad' }
   ]
   return plot({ title: 'Waiting jobs', times: live.hour.times, lines, format: count, top: 10 })
+}
+
+/** Null if no job has run in the last hour. @param {Queue} found */
+function timeCharts({ name }) {
+  const card = (kind, title, meaning) => {
+    const lines = [
+      { name: 'median', values: line(`${kind}Median:${name}`) },
+      { name: 'p95', values: line(`${kind}P95:${name}`) }
+    ]
+    if (lines[0].values.every((value) => value == null)) return null
+    const drawn = plot({ title, times: live.hour.times, lines, format: milliseconds, top: 10 })
+    return section(title, { key: kind, class: 'card durations', note: meaning }, drawn)
+  }
+  const cards = [card('wait', 'Wait time', 'from due to started'), card('run', 'Run time', 'of each attempt')]
+  return cards.some(Boolean) && h.div({ class: 'columns', key: 'times' }, cards)
 }
 
 /**

@@ -94,7 +94,7 @@ export function isSpawn({ steps, children }, index) {
  */
 export function stepsToRerun(job, { name, isWait }) {
   const { state, steps, behind } = job
-  if (state === 'leased' || state === 'completed' || behind) return null
+  if (state === 'leased' || behind) return null
   const start = steps.findIndex((step) => step.name === name && !isNotification(step))
   if (start < 0 || isWait !== (steps[start].state !== 'done')) return null
 
@@ -110,18 +110,19 @@ export const keyWarning =
 
 /**
  * Tells the user what a rerun does.
- * @param {{ steps: object[] }} job
+ * @param {{ state: string, steps: object[] }} job
  * @param {{ name: string, state: string }[]} deleted
  */
-export function rerunText({ steps }, deleted) {
+export function rerunText({ state, steps }, deleted) {
   const subject =
     deleted.length === 1 ? 'This step loses its result and runs' : 'These steps lose their results and run'
   return [
     `${subject} again: `,
     h.b(listOf(deleted.map(({ name }) => name))),
     `. ${keyWarning}`,
-    deleted.some(({ state }) => state !== 'done') && ' Waits among them begin anew.',
-    steps.some(isNotification) && ' Notifications are kept.'
+    deleted.some((step) => step.state !== 'done') && ' Waits among them begin anew.',
+    steps.some(isNotification) && ' Notifications are kept.',
+    state === 'completed' && ' Any follow-ups run again too.'
   ]
 }
 

@@ -2,9 +2,9 @@
 
 import { h } from '../dom.js'
 import { get, query } from '../api.js'
-import { exact, plural } from '../format.js'
+import { exact, full, plural } from '../format.js'
 import { page } from '../live.js'
-import { ask, button, state, tell } from '../parts.js'
+import { ask, attempt, button, guarded, state, tell } from '../parts.js'
 import {
   canCancel,
   cancelJob,
@@ -18,9 +18,12 @@ import {
   retryJob,
   sequenceWarning
 } from './job.js'
+import { hasPeriod, localText, periodText } from './period.js'
 
-/** The most jobs changed at once. */
+/** The most unfinished jobs changed at once. */
 const sweepMax = 10_000
+/** The most finished jobs run again at once. Their whole list is held in memory. */
+const rerunMax = 100_000
 /** Jobs listed by one request. */
 const pageSize = 1_000
 /** Changes that are sent together. */
@@ -28,7 +31,11 @@ const batchSize = 100
 
 /** The ids of the selected rows. */
 export const selection = new Set()
-let isSweeping = false
+/**
+ * The sweep that is under way. `total` is null while it lists its jobs.
+ * @type {?{ count: number, total: ?number, isStopped: boolean }}
+ */
+let progress = null
 
 const overtakenNote = 'A dead or cancelled job whose sequence has gone on is left alone: retry it from its page.'
 
@@ -46,21 +53,25 @@ const retry = {
   ],
   done: 'will run again'
 }
-/** Nobody has looked at these jobs one by one, so it never forces a retry. */
-const retryAll = {
+/** Nobody has looked at these jobs one by one, so it never forces a retry. Nor does a rerun. */
+const runAllNow = {
   name: 'Retry',
   send: retryJob,
-  fits: (row) => canRetry(row.state) && row.state !== 'completed',
+  fits: (row) => isDelayed(row.state),
   batchesOf: inOrderOfIds,
-  leavesOut: (row) => row.replaced,
-  warnings: (rows) => [
-    `Jobs that are ${reasonsToSpare(rows)} are left alone.`,
-    rows.some((row) => isOver(row.state)) && 'So are those whose sequence has gone on.'
-  ],
+  warnings: (rows) => [`Jobs that are ${reasonsToSpare(rows)} are left alone.`],
   done: 'will run again',
   // Retried jobs can match again, so a second sweep could run them twice.
   more: 'More may match: the rest were left unchanged.'
 }
+/** @param {string} [from] A step. */
+const rerunFrom = (from) => ({
+  send: (row) => retryJob(row, false, from),
+  batchesOf: inOrderOfIds,
+  leavesOut: (row) => row.replaced,
+  lacksStep: (error) => Boolean(from) && error.status === 422,
+  done: from ? `will run again from ${from}` : 'will run again'
+})
 const cancel = {
   name: 'Cancel',
   send: cancelJob,
@@ -100,7 +111,7 @@ function heldFirst(rows) {
 /** Forces only what the question has warned of. A row does not show that a newer job has taken its key. */
 async function retrySelected(row) {
   const mayWait = isDelayed(row.state) && (await get(`/v1/jobs/${row.id}/steps`)).steps.length > 0
-  return retryJob(row, mayWait || row.state === 'completed' || Boolean(row.replaced))
+  return retryJob(row, mayWait || (row.state === 'completed' && isOvertaken(row)) || Boolean(row.replaced))
 }
 
 /** Whether the job's sequence has gone on without it. */
@@ -125,13 +136,13 @@ export function selectionColumn(rows) {
 
 /** The buttons above the list. `filter` is false if there is none. `changed` is called afterwards. */
 export function sweeps(rows, filter, changed) {
-  const line = (...parts) => h.p({ class: 'sweeps' }, parts)
+  const line = (...parts) => h.p({ class: 'sweeps', key: 'sweeps', tabindex: -1, 'data-keeps-focus': true }, parts)
   const offer = (change, question, find) =>
     button(question.action, async () => {
       const isConfirmed = await ask({ title: `${change.name} these jobs?`, tone: change.tone, ...question })
       if (isConfirmed) await perform(change, find).then(changed)
     })
-  if (isSweeping) return line(state('busy', 'Working…'))
+  if (progress) return line(progressParts())
   const chosen = rows.filter(({ id }) => selection.has(id))
   if (chosen.length === 0) selection.clear()
   else {
@@ -144,9 +155,37 @@ export function sweeps(rows, filter, changed) {
     })
     return line(`${chosen.length} selected:`, offers)
   }
-  const fitting = filter.state ? [retryAll, cancel].filter((change) => change.fits({ state: filter.state })) : []
+  if (filter && (!filter.state || isOver(filter.state))) {
+    const rerun = guarded('rerun', () => rerunMatches(filter).then(changed))
+    const retryAll = button('Retry all', rerun, { key: 'rerun' })
+    return line(filter.state ? 'All that match:' : 'All completed and dead jobs that match:', retryAll)
+  }
+
+  const fitting = filter ? [runAllNow, cancel].filter((change) => change.fits({ state: filter.state })) : []
   if (fitting.length === 0) return line('Select jobs to retry or cancel them.')
-  const { type, queue, tag, parent, sequence, key, search } = filter
+  const scope = `Every ${scopeOf(filter)}, up to ${exact(sweepMax)} of them.`
+  const questionOf = (change) => {
+    const text = withWarnings(scope, change, [{ state: filter.state }])
+    return change === runAllNow
+      ? { action: 'Run all now', title: 'Run these jobs now?', text }
+      : { action: `${change.name} all`, text }
+  }
+  return line(
+    'All that match:',
+    fitting.map((change) => offer(change, questionOf(change), () => everyMatch(filter, sweepMax)))
+  )
+}
+
+function progressParts() {
+  const { count, total } = progress
+  const text = total === null ? `Finding jobs: ${exact(count)}…` : `Working: ${exact(count)} of ${exact(total)}…`
+  const stop = guarded('sweep', () => progress && (progress.isStopped = true))
+  return [state('busy', text), button('Stop', stop, { key: 'stop' })]
+}
+
+/** `dead job of type “page” in “docs”`. */
+function scopeOf(filter) {
+  const { type, queue, tag, parent, sequence, key, search, from } = filter
   const parts = Object.entries({
     'of type': type,
     in: queue,
@@ -156,74 +195,144 @@ export function sweeps(rows, filter, changed) {
     'spawned by': parent,
     containing: search
   })
-  const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
-  const scope = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
-  const questionOf = (change) => {
-    const text = withWarnings(scope, change, [{ state: filter.state }])
-    return change === retryAll && isDelayed(filter.state)
-      ? { action: 'Run all now', title: 'Run these jobs now?', text }
-      : { action: `${change.name} all`, text }
+  return [
+    `${filter.state || 'completed or dead'} job`,
+    ...parts.map(([words, value]) => value && `${words} “${value}”`),
+    from && `enqueued since ${full(from)}`,
+    hasPeriod(filter) && `that ${periodText(filter)}`
+  ]
+    .filter(Boolean)
+    .join(' ')
+}
+
+// MARK: Reruns
+
+/** Does what `tribe jobs rerun` does. */
+async function rerunMatches(filter) {
+  const rows = await attempt(() => withProgress(() => everyFinished(filter)))
+  if (!rows) return
+  if (rows.length === 0) return tell(`There is no ${scopeOf(filter)}.`, 'warn')
+
+  const answer = await ask(rerunQuestion(filter, rows))
+  if (answer) await perform(rerunFrom(answer.step.trim() || undefined), () => ({ rows, hasMore: false }))
+}
+
+async function everyFinished(filter) {
+  const found = new Map()
+  for (const state of filter.state ? [filter.state] : ['completed', 'dead']) {
+    const { rows, hasMore } = await everyMatch({ ...filter, state }, rerunMax + 1 - found.size)
+    for (const row of rows) found.set(row.id, row)
+    if (hasMore || found.size > rerunMax) {
+      throw new Error(`More than ${exact(rerunMax)} jobs match. Choose a shorter period, or use tribe jobs rerun.`)
+    }
   }
-  return line(
-    'All that match:',
-    fitting.map((change) => offer(change, questionOf(change), () => everyMatch(filter)))
-  )
+  return [...found.values()]
+}
+
+function rerunQuestion(filter, rows) {
+  const jobs = plural(rows.length, 'job')
+  const hasCompleted = rows.some((row) => row.state === 'completed')
+  const text = [
+    `Every ${scopeOf(filter)}.`,
+    'Their follow-ups run again too.',
+    hasCompleted && rerunWarning,
+    'Jobs that a newer one has replaced or overtaken are left alone, and so are those without the step.'
+  ]
+  const hint = 'This step and all later ones run again. Without a step, saved steps only replay their results.'
+
+  // A job that has run again ends later than all of these, so this bound keeps it out of a second sweep.
+  const newest = rows.reduce((time, row) => Math.max(time, Date.parse(row.finishedAt)), 0)
+  const bound = localText(new Date(newest + 1).toJSON())
+  const isBounded = Date.parse(filter.endedBefore) <= Date.now()
+  const repeat = `If it is interrupted, ${isBounded ? '' : `set “Ended before” to ${bound} and `}repeat it.`
+  return {
+    title: `Retry ${jobs}?`,
+    text: text.filter(Boolean).join(' '),
+    fields: [{ name: 'step', label: 'From the step (optional)', hint, autocapitalize: 'off' }],
+    notes: h.p(`Keep this page open until it ends. ${repeat}`),
+    action: `Retry ${jobs}`,
+    tone: hasCompleted ? 'danger' : ''
+  }
+}
+
+// MARK: Listing and changing
+
+/** Shows `progress` while `work` runs. */
+async function withProgress(work) {
+  progress = { count: 0, total: null, isStopped: false }
+  // A redraw after each job would slow the sweep down.
+  const timer = setInterval(page.draw, 250)
+  page.draw()
+  try {
+    return await work()
+  } finally {
+    clearInterval(timer)
+    progress = null
+    page.draw()
+  }
+}
+
+function throwIfStopped() {
+  if (progress.isStopped) throw new Error('Stopped: the rest were left unchanged.')
 }
 
 /** Lists the jobs before any is changed, because a retried job can come back further down the list. */
-async function everyMatch(filter) {
+async function everyMatch(filter, max) {
   const firstRows = new Map()
   let cursor = null
   let seen = 0
   do {
-    const found = await get(`/v1/jobs${query({ ...filter, limit: Math.min(pageSize, sweepMax - seen), cursor })}`)
+    const found = await get(`/v1/jobs${query({ ...filter, limit: Math.min(pageSize, max - seen), cursor })}`)
     if (found.missing) throw new Error('Some nodes do not answer.')
+    throwIfStopped()
     for (const row of found.items) if (!firstRows.has(row.id)) firstRows.set(row.id, row)
     seen += found.items.length
+    progress.count += found.items.length
     cursor = found.next
-  } while (cursor && seen < sweepMax)
+  } while (cursor && seen < max)
   return { rows: [...firstRows.values()], hasMore: Boolean(cursor) }
 }
 
 /** `find` returns the `rows` to change, and `hasMore` if it stopped before the end of the list. */
-async function perform({ send, batchesOf, leavesOut, done, more }, find) {
-  const spared = []
-  let changed = 0
-  let descendants = 0
-  let skipped = 0
-  let trouble = null
+async function perform({ send, batchesOf, leavesOut, lacksStep, done, more }, find) {
+  const tally = { changed: 0, descendants: 0, spared: [], withoutStep: 0, skipped: 0, trouble: null }
   const change = async (row) => {
-    if (leavesOut?.(row)) return spared.push(row)
+    if (leavesOut?.(row)) return tally.spared.push(row)
     try {
       const { cancelledChildren = 0 } = await send(row)
-      descendants += cancelledChildren
-      changed++
+      tally.descendants += cancelledChildren
+      tally.changed++
     } catch (error) {
-      if (isSpared(error)) spared.push(row)
-      else if ([404, 409].includes(error.status)) skipped++
-      else trouble = error.message
+      if (isSpared(error)) tally.spared.push(row)
+      else if (lacksStep?.(error)) tally.withoutStep++
+      else if ([404, 409].includes(error.status) && error.code !== 'upgrade_pending') tally.skipped++
+      else tally.trouble = error.message
     }
   }
-  isSweeping = true
-  page.draw()
-
-  try {
+  const changeAll = async () => {
     const { rows, hasMore } = await find()
+    Object.assign(progress, { count: 0, total: rows.length })
     for (const batch of batchesOf(rows)) {
-      if (!trouble) await Promise.all(batch.map(change))
+      if (tally.trouble) return
+      throwIfStopped()
+      await Promise.all(batch.map(change))
+      progress.count += batch.length
     }
-    if (hasMore) trouble ??= more
-  } catch (error) {
-    trouble = error.message
+    if (hasMore) tally.trouble ??= more
   }
 
-  isSweeping = false
+  await withProgress(changeAll).catch((error) => (tally.trouble = error.message))
+  report(tally, done)
+}
+
+function report({ changed, descendants, spared, withoutStep, skipped, trouble }, done) {
   const others = spared.filter((row) => !isOvertaken(row))
   const overtaken = spared.length - others.length
   const outcomes = [
     `${plural(changed, 'job')} ${done}${descendants > 0 ? `, with ${plural(descendants, 'descendant')}` : ''}`,
     others.length > 0 && `${exact(others.length)} left alone (${reasonsToSpare(others)})`,
     overtaken > 0 && `${exact(overtaken)} left alone (overtaken in a sequence)`,
+    withoutStep > 0 && `${exact(withoutStep)} left alone (no such step, or it would add children again)`,
     skipped > 0 && `${exact(skipped)} had changed meanwhile`
   ].filter(Boolean)
   const tone = trouble ? 'bad' : outcomes.length > 1 ? 'warn' : 'good'

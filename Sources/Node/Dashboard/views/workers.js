@@ -83,8 +83,9 @@ export function workerTable(workers) {
 
 export async function loadRunTimes(wanted, signal) {
   const { items, missing } = await loadQueues(signal)
-  const used = items.filter(({ name, counts }) => counts.completed > 0 && (!wanted || name === wanted))
-  const shown = used.sort((one, other) => other.counts.completed - one.counts.completed).slice(0, queuesMax)
+  const ran = ({ counts }) => counts.completed + counts.dead + counts.retrying
+  const used = items.filter((queue) => (wanted ? queue.name === wanted : ran(queue) > 0))
+  const shown = used.sort((one, other) => ran(other) - ran(one)).slice(0, queuesMax)
   const load = async ({ name: queue }) =>
     (await get(`/v1/queues/${segment(queue)}/times`, signal)).items.map((row) => ({ ...row, queue }))
   const rows = (await Promise.all(shown.map(load))).flat().map((row) => ({ ...row, key: `${row.queue}\n${row.type}` }))
@@ -95,7 +96,7 @@ export async function loadRunTimes(wanted, signal) {
 /** `queueChooser` is the control that limits the table to one queue. */
 export function runTimeTable(times, queueChooser) {
   const rows = times.problem ? [] : (times.data?.rows ?? [])
-  const note = `last 1,000 completed ${times.data?.isCut ? `in the ${queuesMax} busiest queues` : 'per queue'}`
+  const note = `last 1,000 runs per type${times.data?.isCut ? `, in the ${queuesMax} busiest queues` : ''}`
   const time = (name, member, more) => ({
     name,
     number: true,
@@ -103,15 +104,15 @@ export function runTimeTable(times, queueChooser) {
     cell: (row) => milliseconds(seconds(row[member]) * 1000)
   })
   const header = { note, actions: queueChooser }
-  return card('Run times', header, times, gaps(times, 'job types'), rows, 'No completed jobs.', [
+  return card('Run times', header, times, gaps(times, 'job types'), rows, 'No recent runs.', [
     {
       name: 'Type',
       cell: ({ queue, type }) => [
-        h.a({ class: 'name', href: `#/jobs${query({ queue, type, state: 'completed' })}` }, type),
+        h.a({ class: 'name', href: `#/jobs${query({ queue, type })}` }, type),
         h.small({ class: 'rules' }, queue)
       ]
     },
-    { name: 'Jobs', number: true, cell: (row) => count(row.count) },
+    { name: 'Runs', number: true, cell: (row) => count(row.count) },
     time('Median', 'median'),
     time('p95', 'p95'),
     time('Longest', 'longest', 'more')
