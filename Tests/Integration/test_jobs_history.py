@@ -1,11 +1,10 @@
-"""Logs, times and reruns of a period, over HTTP and on the command line. JobHistoryTests has the rules of the tables."""
+"""Logs, times and reruns of a period, over HTTP and on the command line. JobHistoryTests has the tables' rules."""
 import json
 import os
 import re
 import signal
 import subprocess
-import time
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from expectations import expect_problem, post_json
@@ -30,10 +29,9 @@ def logged(node, job_id: str, query: str = "") -> list[tuple]:
 
 
 def between_two_jobs() -> str:
-    time.sleep(0.01)
-    now = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    time.sleep(0.01)
-    return now
+    moment = datetime.now(UTC) + timedelta(milliseconds=10)
+    wait_until(lambda: datetime.now(UTC) > moment + timedelta(milliseconds=10), "the moment has passed")
+    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
 def test_lines_come_with_any_request_and_a_repeat_stores_them_once(node, client, queue):
@@ -82,13 +80,13 @@ def test_a_flood_keeps_the_newest_lines_and_counts_the_rest(node, client, queue)
 def test_the_times_are_those_of_runs_and_a_delay_is_no_wait(node, client, queue):
     enqueue(client, queue, "slow", delay="1s")
     (job,) = lease(client, queue, wait="5s")
-    time.sleep(0.3)
+    assert lease(client, queue, wait="400ms") == [], "time passes while the job runs"
     assert settle(client, job, "step", name="first").status == 200
     assert settle(client, job).status == 200
 
     def total(name: str) -> float:
         text = client.request("GET", "/metrics").body.decode()
-        return float(re.search(rf'^tribe_job_{name}\{{[^}}]*queue="{queue}",type="slow"[^}}]*\}} (\S+)', text, re.M)[1])
+        return float(re.search(rf'\ntribe_job_{name}\{{[^}}]*queue="{queue}",type="slow"[^}}]*\}} (\S+)', text)[1])
     assert total("run_seconds_count") == total("wait_seconds_count") == 1
     assert total("run_seconds_sum") >= 0.3 and total("wait_seconds_sum") < 1
 

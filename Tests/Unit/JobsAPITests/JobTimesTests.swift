@@ -30,6 +30,17 @@ struct JobTimesTests {
         #expect(!page(at: start + .minutes(6)).contains("quantile="))
     }
 
+    @Test mutating func runTimesAreThoseOfTheLatestRunsOfEachType() throws {
+        times.add(TimeSample(.run, .days(1), queue: "q", type: "t"), at: start)
+        for milliseconds in 1...UInt64(JobTimes.runsKeptMax) {
+            times.add(TimeSample(.run, Interval(milliseconds: milliseconds), queue: "q", type: "t"), at: start)
+            times.add(TimeSample(.wait, .days(1), queue: "q", type: "t"), at: start)
+        }
+        let found = try #require(times.runTimes(in: "q").first)
+        #expect(found.count == 1_000 && found.median == 500 && found.p95 == 950 && found.longest == 1_000)
+        #expect(times.runTimes(in: "other").isEmpty)
+    }
+
     @Test(arguments: [0, 7, 31, 32, 100, 2_999, 86_400_000] as [UInt64]) func aQuantileIsExactToAFewPercent(
         time: UInt64
     ) {

@@ -21,7 +21,7 @@ from typing import Any
 
 from bench_channels import granted_path
 from cluster import ClusterMember
-from cost_rows import HERE, PYTHON
+from cost_loads import HERE, PYTHON
 from event_stream import EventStream
 from http_client import BrokenAnswer, Connection, Response, render_request
 from measuring import BenchmarkError
