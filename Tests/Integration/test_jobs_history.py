@@ -130,6 +130,22 @@ def test_an_interrupted_rerun_is_repeated_and_runs_each_job_of_the_period_once(n
     assert [step["name"] for step in node.get(f"/v1/jobs/{again[-1]['id']}/steps")["steps"]] == ["fetch"]
 
 
+def test_a_rerun_of_all_types_leaves_out_follow_ups_and_parents(node, client, queue):
+    order = enqueue(client, queue, "order", onComplete={"type": "mail"})
+    document = enqueue(client, queue, "document")
+    first, parent = lease(client, queue, max=2)
+    assert settle(client, parent, "children", name="pages", jobs=[{"type": "page"}]).status == 200
+    assert settle(client, first).status == settle(client, parent).status == 200
+    others = {job["type"]: job for job in lease(client, queue, max=2)}
+    assert [settle(client, others[type]).status for type in ("mail", "page")] == [200, 200]
+
+    done = tribe(node, "jobs", "rerun", "--queue", queue, "--ended-after", "30m", "--yes")
+    assert "It is a follow-up" in done.stdout and "It has children" in done.stdout
+    assert [job["id"] for job in lease(client, queue, max=9)] == [order, others["page"]["id"]]
+    assert tribe(node, "jobs", "rerun", "--queue", queue, "--type", "document", "--yes").returncode == 0
+    assert state(client, document) == "ready"
+
+
 def test_a_completed_job_is_edited_and_a_retry_says_that_steps_only_replay(node, client, queue):
     (job_id,) = complete_pages(client, queue, 1)
     assert tribe(node, "jobs", "edit", job_id, "--step", "extract", "--result", "7").returncode == 0

@@ -115,8 +115,9 @@ def test_the_jobs_of_a_period_run_again_from_a_step(
     post_json(client, f"/v1/jobs/{changed}/retry?completed=true", {})
     settle(client, lease(client, "docs")[0])
     fill(page, "step", "extract")
-    wait_for_text(page, "2 jobs will run again from extract; 1 left alone (replaced by a newer job); 1 left alone "
-                  "(no such step, or it would add children again); 1 had changed meanwhile.", ".news")
+    wait_for_text(page, "2 jobs will run again from extract; 1 left alone (replaced by a newer job, a follow-up or a "
+                  "parent); 1 left alone (no such step, or it would add children again); 1 had changed meanwhile.",
+                  ".news")
 
     assert [(state(client, job), saved_steps(client, job)) for job in wrong] == [("ready", ["fetch"])] * 2
     assert {state(client, job) for job in (earlier, stepless, changed, overtaken, later)} == {"completed"}

@@ -215,7 +215,8 @@ def test_cancelled_jobs_say_why_and_retry_all_leaves_out_the_replaced(browser, n
     assert sorted(texts(page, "td:has(.state)")) == ["Cancelled", "Expired", *["Replaced by a newer job"] * 2]
     judge(page, "jobs-cancelled")
     confirm(page, "Retry all")
-    wait_for_text(page, "2 jobs will run again; 2 left alone (replaced by a newer job).", ".news")
+    wait_for_text(page, "2 jobs will run again; 2 left alone (replaced by a newer job, a follow-up or a parent).",
+                  ".news")
     assert [state(client, job) for job in (expired, by_hand, *replaced)] == ["ready"] * 2 + ["cancelled"] * 2
 
     show(page, f"jobs/{replaced[0]}")

@@ -156,6 +156,17 @@ def test_each_line_is_kept_once_by_a_node_and_in_a_test(dev, key: str, logger: l
     assert tribe.get_job_log("0" * 16) is None
 
 
+def test_a_long_traceback_keeps_its_exception(dev, key: str, logger: logging.Logger) -> None:
+    @tribe.job(name=key)
+    def fail() -> None:
+        error = KeyError("currency")
+        error.__cause__ = ValueError("x" * 9_000)
+        logger.error("no price", exc_info=error)
+
+    (line,) = testing.run(fail.prepare()).log
+    assert line["text"].startswith("no price") and line["text"].endswith("KeyError: 'currency'")
+
+
 def test_a_line_that_cannot_be_kept_whole_is_cut(dev, key: str) -> None:
     circle: list[Any] = []
     circle.append(circle)

@@ -8,9 +8,9 @@ extension JobsCommand {
             abstract: "Run the completed and dead jobs of a period again.",
             discussion: """
                 Counts the jobs and asks first. Their follow-ups run again too. It skips a job that has changed \
-                meanwhile, that a newer one has replaced or overtaken, or that lacks the step of --from. A job that \
-                has run again ends later than --ended-before, so with a fixed time there, an interrupted command can \
-                be repeated.
+                meanwhile, that a newer one has replaced or overtaken, or that lacks the step of --from. Without \
+                --type, it also skips follow-ups and jobs with children. A job that has run again ends later than \
+                --ended-before, so with a fixed time there, an interrupted command can be repeated.
 
                 EXAMPLES
                   tribe jobs rerun --queue docs --ended-after 14:05 --ended-before 14:40 \\
@@ -77,7 +77,7 @@ extension JobsCommand {
             if from == nil { notes.append(JobsCommand.replayNote) }
             if let end = try? Timestamp(rfc3339: newest.utf8.span) {
                 let bound = TypedTime.iso(end.milliseconds + 1)
-                notes.append("if this is interrupted, repeat it with --ended-before \(bound), and the same start")
+                notes.append("if this is interrupted, repeat it with --ended-before \(bound), and the start above")
             }
             HostProcess.writeToStandardError(notes.map { $0 + "\n" }.joined())
         }
@@ -85,18 +85,13 @@ extension JobsCommand {
         private func rerun(_ jobs: [EndedJob], _ client: NodeClient, _ tally: inout RerunTally) throws {
             let progress = ProgressLine()
             defer { progress.end() }
-            var rest = jobs[...]
-            while !rest.isEmpty {
-                let group = Array(rest.prefix(JobsCommand.requestsAtOnce))
-                rest = rest.dropFirst(group.count)
-                let answers = group.mapOnThreads { [from] job in
-                    try client.ask(
-                        "POST", JobsCommand.path(of: job.id) + "/retry?completed=true", body: job.retry(from: from))
-                }
-                // All of a group are counted before its first failure ends the command.
-                let outcomes = answers.map { answer in Result { try tally.count(answer.get()) } }
-                for outcome in outcomes { try outcome.get() }
-                progress.show("\(jobs.count - rest.count) of \(jobs.count)")
+            // With one type, the relatives of a job are hardly among the others.
+            let action = "/retry?completed=true&independent=\(filters.type == nil)"
+            // One at a time, since requests that overtake each other would change the order of an ordered queue.
+            for (index, job) in jobs.enumerated() {
+                let answer = try client.ask("POST", JobsCommand.path(of: job.id) + action, body: job.retry(from: from))
+                try tally.count(answer, of: job)
+                progress.show("\(index + 1) of \(jobs.count)")
             }
         }
 
@@ -104,11 +99,10 @@ extension JobsCommand {
             guard !options.json else {
                 return Terminal.print { json in
                     json.member("jobs", count)
-                    for (outcome, count) in tally.all { json.member("\(outcome)", count) }
+                    for outcome in RerunTally.Outcome.allCases { json.member("\(outcome)", tally.counts[outcome] ?? 0) }
                 }
             }
-            let rows = [["\(count)", "found"]] + tally.all.filter { $0.1 > 0 }.map { ["\($1)", $0.rawValue] }
-            HostProcess.writeToStandardOutput(Terminal.table(rows))
+            HostProcess.writeToStandardOutput(Terminal.table([["\(count)", "found"]] + tally.rows))
         }
     }
 
@@ -135,24 +129,35 @@ private struct EndedJob: Decodable, Sendable {
 }
 
 private struct RerunTally {
-    enum Outcome: String, CaseIterable {
-        case rerun = "run again"
-        case superseded = "skipped: a newer job has replaced or overtaken them"
-        case withoutStep = "skipped: they have no such step, or it would add their children again"
-        case changed = "skipped: they have changed meanwhile, or are gone"
+    enum Outcome: CaseIterable {
+        case rerun, spared, withoutStep, changed
     }
 
-    private var counts: [Outcome: Int] = [:]
+    private(set) var counts: [Outcome: Int] = [:]
+    /// By the words for an operator.
+    private var reasons: [String: Int] = [:]
 
-    var all: [(Outcome, Int)] { Outcome.allCases.map { ($0, counts[$0] ?? 0) } }
+    var rows: [[String]] { reasons.sorted { $0.key < $1.key }.map { ["\($1)", $0] } }
 
-    mutating func count(_ answer: HTTPTransfer.Response) throws(CommandFailure) {
-        let problems: [(ProblemCode, Outcome)] = [
-            (.jobSpared, .superseded), (.invalidBody, .withoutStep), (.conflict, .changed), (.notFound, .changed),
-        ]
-        guard let outcome = answer.status == 200 ? .rerun : problems.first(where: { answer.hasProblem($0.0) })?.1 else {
+    mutating func count(_ answer: HTTPTransfer.Response, of job: EndedJob) throws(CommandFailure) {
+        if answer.status == 200 {
+            add(.rerun, "run again")
+        } else if answer.hasProblem(.jobSpared), let problem = try? JSONDocument(answer.body) {
+            let detail = problem.root.member("detail")?.string
+            add(.spared, "skipped: \(detail ?? "")")
+        } else if answer.hasProblem(.invalidBody), job.state == "dead" {
+            add(.withoutStep, "skipped: It cannot start at that step. --state dead without --from continues it.")
+        } else if answer.hasProblem(.invalidBody) {
+            add(.withoutStep, "skipped: It has no such step, or would add its children again.")
+        } else if answer.hasProblem(.conflict) || answer.hasProblem(.notFound) {
+            add(.changed, "skipped: It has changed meanwhile, or is gone.")
+        } else {
             throw NodeClient.failure(answer)
         }
+    }
+
+    private mutating func add(_ outcome: Outcome, _ reason: String) {
         counts[outcome, default: 0] += 1
+        reasons[reason, default: 0] += 1
     }
 }

@@ -46,7 +46,8 @@ package enum Terminal {
     /// Users' text with its control characters escaped, apart from those in `kept`.
     static func printable(_ text: String, keeping kept: String = "\n\t") -> String {
         text.unicodeScalars.map { scalar in
-            scalar.properties.generalCategory == .control && !kept.unicodeScalars.contains(scalar)
+            let isControl = scalar.properties.generalCategory == .control || scalar.properties.isBidiControl
+            return isControl && !kept.unicodeScalars.contains(scalar)
                 ? scalar.escaped(asASCII: true) : String(scalar)
         }.joined()
     }

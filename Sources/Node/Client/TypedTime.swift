@@ -48,16 +48,11 @@ struct TypedTime {
         return String(copying: text.span)
     }
 
-    /// A time of day means the latest such time. As the end of a period, it is the first one after the start, so that
-    /// it may lie in the next minutes.
+    /// A time of day means the latest such time. As the end of a period, it lies on the day of the start, or within
+    /// twelve hours across midnight. So two swapped times are refused, and do not become almost a day.
     func period(after: String?, before: String?) throws(CommandFailure) -> (after: Int64?, before: Int64?) {
-        let start = try after.map { text throws(CommandFailure) in try read(text, "--ended-after") { $0.last(by: now) }
-        }
-        let end = try before.map { text throws(CommandFailure) in
-            try read(text, "--ended-before") { times in
-                times.prefix(2).first { $0 > start ?? .max } ?? times.last(by: now)
-            }
-        }
+        let start = try after.map { text throws(CommandFailure) in try read(text, "--ended-after", since: nil) }
+        let end = try before.map { text throws(CommandFailure) in try read(text, "--ended-before", since: start) }
         if let start, let end, end <= start {
             throw CommandFailure(kind: .usage, message: "\(text(of: end)) is not later than \(text(of: start))")
         }
@@ -72,19 +67,29 @@ struct TypedTime {
         return "\(local.prefix(10)) \(local.dropFirst(11).prefix(8)) \(minutes < 0 ? "-" : "+")\(zone)"
     }
 
-    /// - Parameter choose: picks among that time of day yesterday and today.
-    private func read(_ text: String, _ option: String, choose: ([Int64]) -> Int64?) throws(CommandFailure) -> Int64 {
-        let days = [-Self.day, 0].map { Self.iso(now + offset(now) + $0).prefix(10) }
-        let clock = text.firstIndex(of: ":") == text.dropFirst().startIndex ? "0" + text : text
-        let ago = text.last?.isLetter == true ? DurationText.milliseconds(ofSum: text) : nil
-        let time =
-            (try? Timestamp(rfc3339: text.utf8.span))?.milliseconds ?? local(text)
-            ?? choose(days.compactMap { local("\($0)T\(clock)") }) ?? ago.map { now - Int64($0) }
+    private func read(_ text: String, _ option: String, since start: Int64?) throws(CommandFailure) -> Int64 {
+        let length = text.hasSuffix(" ago") ? String(text.dropLast(4)) : text
+        let ago = length.last?.isLetter == true ? DurationText.milliseconds(ofSum: length) : nil
+        let time = Self.zoned(text) ?? local(text) ?? timeOfDay(text, since: start) ?? ago.map { now - Int64($0) }
         guard let time, time >= 0 else {
             let forms = "14:05, 30m for half an hour ago, or 2027-03-28T14:05:00Z"
             throw CommandFailure(kind: .usage, message: "\(option): expected a time such as \(forms)")
         }
         return time
+    }
+
+    private func timeOfDay(_ text: String, since start: Int64?) -> Int64? {
+        let clock = text.firstIndex(of: ":") == text.dropFirst().startIndex ? "0" + text : text
+        func onDay(of time: Int64) -> Int64? { local("\(Self.iso(time + offset(time)).prefix(10))T\(clock)") }
+        guard let start else { return onDay(of: now).flatMap { $0 <= now ? $0 : onDay(of: now - Self.day) } }
+        return onDay(of: start + Self.day).flatMap { $0 - start <= Self.day / 2 ? $0 : onDay(of: start) }
+    }
+
+    /// An ISO time with its zone, with or without seconds.
+    private static func zoned(_ text: String) -> Int64? {
+        let withSeconds = "\(text.prefix(16)):00\(text.dropFirst(16))"
+        return ((try? Timestamp(rfc3339: text.utf8.span)) ?? (try? Timestamp(rfc3339: withSeconds.utf8.span)))?
+            .milliseconds
     }
 
     /// A date without a zone, with or without a time and its seconds.
@@ -93,8 +98,4 @@ struct TypedTime {
         let shown = ["Z", ":00Z", "T00:00:00Z"].lazy.compactMap { try? Timestamp(rfc3339: (text + $0).utf8.span) }.first
         return shown.map { $0.milliseconds - offset($0.milliseconds - offset($0.milliseconds)) }
     }
-}
-
-extension [Int64] {
-    fileprivate func last(by now: Int64) -> Int64? { last { $0 <= now } }
 }

@@ -3,8 +3,9 @@ import contextlib
 import logging
 
 from ._log import log
-from ._run_log import Level
+from ._run_log import PART_BYTES_MAX, Level
 from ._runs import current_run, filter_attributes
+from ._text import head_of, tail_of
 
 _USUAL_ATTRIBUTES = {*vars(logging.makeLogRecord({})), "message", "asctime", "tribe_job"}
 """The other attributes of a record come from `extra`."""
@@ -32,7 +33,15 @@ class JobLogHandler(logging.Handler):
             for name, value in filter_attributes(run).items():
                 if fields.get(name) == value:
                     del fields[name]
-            run.log(self.format(record), fields or None, level=_level_of(record))
+            text = self.format(record)
+            run.log(_without_middle(text) if record.exc_info else text, fields or None, level=_level_of(record))
+
+
+def _without_middle(text: str) -> str:
+    """A traceback ends with the exception, which a cut at the end would lose."""
+    if head_of(text, PART_BYTES_MAX) == text:
+        return text
+    return head_of(text, PART_BYTES_MAX // 4) + "\n…\n" + tail_of(text, PART_BYTES_MAX * 2 // 3)
 
 
 def _level_of(record: logging.LogRecord) -> Level:

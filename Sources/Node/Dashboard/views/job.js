@@ -42,8 +42,8 @@ export function stateOfJob({ state: name, expired, replaced }) {
  *   in a wait or was taken over by a newer one, and a job whose sequence has gone on.
  * @param {string} [from] The first saved step that is to run again.
  */
-export function retryJob({ id, state: seen, runAt, finishedAt }, isForced = false, from = undefined) {
-  const parameters = query(isForced ? { force: true } : { completed: seen === 'completed' || null })
+export function retryJob({ id, state: seen, runAt, finishedAt }, isForced = false, { from, independent } = {}) {
+  const parameters = query(isForced ? { force: true } : { completed: seen === 'completed' || null, independent })
   return post(`/v1/jobs/${id}/retry${parameters}`, { if: { state: seen, at: runAt ?? finishedAt }, from })
 }
 
@@ -319,11 +319,11 @@ async function rerun(job, steps, changed) {
 /** Only the node knows whether a newer job holds this one's key. Returns null if the user then declines. */
 async function retryOrAsk(job, from) {
   try {
-    return await retryJob(job, false, from)
+    return await retryJob(job, false, { from })
   } catch (error) {
     if (!isSpared(error)) throw error
     const text = job.sequence ? `${error.message} This job would join the end of its sequence.` : error.message
-    return (await ask(overrideQuestion(text))) && retryJob(job, true, from)
+    return (await ask(overrideQuestion(text))) && retryJob(job, true, { from })
   }
 }
 

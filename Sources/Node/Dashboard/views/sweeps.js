@@ -64,9 +64,13 @@ const runAllNow = {
   // Retried jobs can match again, so a second sweep could run them twice.
   more: 'More may match: the rest were left unchanged.'
 }
-/** @param {string} [from] A step. */
-const rerunFrom = (from) => ({
-  send: (row) => retryJob(row, false, from),
+/**
+ * Without a type, the filter may also match a job's parent or children. The node then spares what depends on those.
+ * @param {string} [from] A step.
+ */
+const rerunFrom = (from, filter) => ({
+  send: (row) => retryJob(row, false, { from, independent: !filter.type || null }),
+  whySpared: filter.type ? null : 'replaced by a newer job, a follow-up or a parent',
   batchesOf: inOrderOfIds,
   leavesOut: (row) => row.replaced,
   lacksStep: (error) => Boolean(from) && error.status === 422,
@@ -214,7 +218,7 @@ async function rerunMatches(filter) {
   if (rows.length === 0) return tell(`There is no ${scopeOf(filter)}.`, 'warn')
 
   const answer = await ask(rerunQuestion(filter, rows))
-  if (answer) await perform(rerunFrom(answer.step.trim() || undefined), () => ({ rows, hasMore: false }))
+  if (answer) await perform(rerunFrom(answer.step.trim() || undefined, filter), () => ({ rows, hasMore: false }))
 }
 
 async function everyFinished(filter) {
@@ -236,6 +240,7 @@ function rerunQuestion(filter, rows) {
     `Every ${scopeOf(filter)}.`,
     'Their follow-ups run again too.',
     hasCompleted && rerunWarning,
+    !filter.type && 'Follow-ups themselves, and jobs with children, only run again if you filter by their type.',
     'Jobs that a newer one has replaced or overtaken are left alone, and so are those without the step.'
   ]
   const hint = 'This step and all later ones run again. Without a step, saved steps only replay their results.'
@@ -294,7 +299,7 @@ async function everyMatch(filter, max) {
 }
 
 /** `find` returns the `rows` to change, and `hasMore` if it stopped before the end of the list. */
-async function perform({ send, batchesOf, leavesOut, lacksStep, done, more }, find) {
+async function perform({ send, batchesOf, leavesOut, lacksStep, whySpared, done, more }, find) {
   const tally = { changed: 0, descendants: 0, spared: [], withoutStep: 0, skipped: 0, trouble: null }
   const change = async (row) => {
     if (leavesOut?.(row)) return tally.spared.push(row)
@@ -322,15 +327,15 @@ async function perform({ send, batchesOf, leavesOut, lacksStep, done, more }, fi
   }
 
   await withProgress(changeAll).catch((error) => (tally.trouble = error.message))
-  report(tally, done)
+  report(tally, done, whySpared)
 }
 
-function report({ changed, descendants, spared, withoutStep, skipped, trouble }, done) {
+function report({ changed, descendants, spared, withoutStep, skipped, trouble }, done, whySpared) {
   const others = spared.filter((row) => !isOvertaken(row))
   const overtaken = spared.length - others.length
   const outcomes = [
     `${plural(changed, 'job')} ${done}${descendants > 0 ? `, with ${plural(descendants, 'descendant')}` : ''}`,
-    others.length > 0 && `${exact(others.length)} left alone (${reasonsToSpare(others)})`,
+    others.length > 0 && `${exact(others.length)} left alone (${whySpared ?? reasonsToSpare(others)})`,
     overtaken > 0 && `${exact(overtaken)} left alone (overtaken in a sequence)`,
     withoutStep > 0 && `${exact(withoutStep)} left alone (no such step, or it would add children again)`,
     skipped > 0 && `${exact(skipped)} had changed meanwhile`

@@ -79,7 +79,7 @@ extension Problem {
         case .orderedParent:
             self.init(.conflict, "A job in an ordered queue cannot have children, because it would block them.")
         case .otherQueue: self.init(.conflict, "Children join the queue of their parent: leave out their queue.")
-        case .superseded: self.init(.jobSpared, "A newer job with its key has taken over its work.")
+        case .superseded: self.init(.jobSpared, "A newer job has replaced it, or another one holds its unique key.")
         case .awaitsFinish:
             self.init(.upgradePending, "This feature works after `tribe upgrade finish`.")
         case .behindInSequence: self.init(.conflict, "The job waits behind an earlier one of its sequence.")

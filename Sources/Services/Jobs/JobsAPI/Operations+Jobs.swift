@@ -132,7 +132,10 @@ extension Operation {
             a newer job has its key, or its sequence has gone on.
             """,
         tag: .jobs, role: .jobs,
-        parameters: [job, .query(RetryRequest.force), .query(RetryRequest.safe), .query(RetryRequest.completed)],
+        parameters: [
+            job, .query(RetryRequest.force), .query(RetryRequest.safe), .query(RetryRequest.completed),
+            .query(RetryRequest.independent),
+        ],
         body: .json(
             .object([
                 .optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it."),

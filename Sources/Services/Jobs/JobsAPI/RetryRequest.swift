@@ -12,6 +12,8 @@ struct RetryRequest: Sendable {
     var isForced = false
     /// Lifts only the guard for a job that has completed.
     var takesCompleted = false
+    /// Adds a guard for a caller who reruns many jobs at once, among which this one's relatives may be.
+    var needsIndependent = false
     /// The first step that is to run again.
     var step: String?
 
@@ -20,6 +22,8 @@ struct RetryRequest: Sendable {
         "true: also rerun a completed job, end a wait, or run a job that a newer one has replaced or overtaken.")
     static let completed = QueryParameter(
         "completed", .boolean, "true: also rerun a completed job. The other guards stay.")
+    static let independent = QueryParameter(
+        "independent", .boolean, "true: also spare a follow-up, and a job that has spawned children.")
     static let safe = QueryParameter("safe", .boolean, "The opposite of force; true by default.")
 
     static let handler: APIRoute.Handler = { service, exchange, body in
@@ -29,7 +33,8 @@ struct RetryRequest: Sendable {
         let request = exchange.readJSON(body, isOptional: true) { fields in
             RetryRequest(
                 seen: fields.optional("if", seenState), isForced: exchange[force] ?? (exchange[safe] == false),
-                takesCompleted: exchange[completed] == true, step: fields.optional("from", .jobName))
+                takesCompleted: exchange[completed] == true, needsIndependent: exchange[independent] == true,
+                step: fields.optional("from", .jobName))
         }
         if let request { JobHandlers.change(service, exchange, request.perform) }
     }
@@ -58,10 +63,20 @@ extension RetryRequest {
         guard job.summary.state != .completed || takesCompleted else {
             throw Problem(.jobSpared, "The job has completed.")
         }
+        if needsIndependent { try Self.requireIndependent(job) }
         if step == nil, try await isParkedOnWait(job, call) {
             throw Problem(.jobSpared, "The job is in one of its waits, which a retry would end.")
         }
         return try await retry(id, if: SeenState(job.summary.state, at: job.summary.shownAt), call)
+    }
+
+    /// A parent that runs again adds its follow-ups anew, and does not wait for children that run again beside it.
+    private static func requireIndependent(_ job: JobDetails) throws {
+        guard job.children == nil else { throw Problem(.jobSpared, "It has children, which should run again first.") }
+        let parents = job.summary.tags.values(after: "parent:").compactMap { JobID($0) }
+        guard !parents.contains(where: job.isFollowUp) else {
+            throw Problem(.jobSpared, "It is a follow-up, which its parent's next run adds anew.")
+        }
     }
 
     private func requireRerunnable(_ state: JobState, _ call: JobExchange) throws {
