@@ -176,7 +176,8 @@ def test_a_dead_job_that_a_newer_one_has_taken_over_runs_only_after_a_question(b
     job = bury_and_replace(client, "ann")
     page = open_page(browser, node.port, "jobs?state=dead")
     confirm(page, "Retry all")
-    wait_for_text(page, "0 jobs will run again; 1 left alone (replaced by a newer job).", ".news")
+    wait_for_text(page, "0 jobs will run again; 1 left alone (replaced by a newer job, a follow-up or a parent).",
+                  ".news")
 
     show(page, f"jobs/{job}")
     wait_for_text(page, "Runsone at a time", ".facts")

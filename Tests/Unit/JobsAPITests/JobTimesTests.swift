@@ -26,8 +26,8 @@ struct JobTimesTests {
             #"_sum{queue="q",type="t"} 172803.003"#,
         ]
         for line in lines { #expect(page(at: start + .minutes(6)).contains("tribe_job_run_seconds" + line + "\n")) }
-        #expect(page(at: start).contains(#"tribe_job_recent_run_seconds{queue="q",quantile="0.5"} 3.0"#))
-        #expect(!page(at: start + .minutes(6)).contains("quantile="))
+        #expect(page(at: start).contains(#"tribe_job_recent_run_seconds{queue="q",percentile="50"} 3.0"#))
+        #expect(!page(at: start + .minutes(6)).contains("percentile="))
     }
 
     @Test mutating func runTimesAreThoseOfTheLatestRunsOfEachType() throws {

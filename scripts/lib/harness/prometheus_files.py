@@ -142,11 +142,11 @@ BOARD = {
     # The gauges are exact to about 3 %. The histograms' buckets cannot tell three seconds from five.
     "Times of jobs": [
         Panel("Wait, from due to started", "s", (
-            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_wait_seconds{quantile="0.5"})'),
-            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_wait_seconds{quantile="0.95"})'))),
+            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_wait_seconds{percentile="50"})'),
+            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_wait_seconds{percentile="95"})'))),
         Panel("Run time", "s", (
-            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_run_seconds{quantile="0.5"})'),
-            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_run_seconds{quantile="0.95"})'))),
+            ("{{queue}}: median", 'max by (queue) (tribe_job_recent_run_seconds{percentile="50"})'),
+            ("{{queue}}: p95", 'max by (queue) (tribe_job_recent_run_seconds{percentile="95"})'))),
     ],
     "Nodes": [
         Panel("Memory", "percentunit", (("{{instance}}", "tribe_memory_usage_ratio"),)),

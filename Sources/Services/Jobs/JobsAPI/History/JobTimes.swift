@@ -112,7 +112,7 @@ extension JobTimes {
         return family
     }
 
-    /// By queue. A queue without recent jobs has no value.
+    /// By queue. A queue without recent jobs has no value. Prometheus keeps the label `quantile` for summaries.
     private func quantiles(_ kind: TimeSample.Kind, _ name: String, _ help: String, at now: MonotonicTime)
         -> MetricFamily
     {
@@ -120,7 +120,7 @@ extension JobTimes {
         for (queue, pairs) in Dictionary(grouping: pairs, by: \.name.queue).sorted(by: { $0.key < $1.key }) {
             let times = pairs.map { $0.recent[kind.rawValue] }
             for (share, milliseconds) in RecentTimes.quantiles([0.5, 0.95], of: times, at: now) {
-                family.add(Double(milliseconds) / 1e3, ("queue", queue), ("quantile", "\(share)"))
+                family.add(Double(milliseconds) / 1e3, ("queue", queue), ("percentile", "\(Int(share * 100))"))
             }
         }
         return family

@@ -82,7 +82,7 @@ struct TimelineReadings {
     private static func ofJobTimes(_ figures: ClusterFigures) -> [Timeline.Reading] {
         [("wait", MetricName.jobRecentWaitSeconds), ("run", MetricName.jobRecentRunSeconds)].flatMap { kind, name in
             figures.families.samples(of: name).prefix(2 * queuesMax).map { sample in
-                let quantile = sample.labels.last?.1 == "0.5" ? "Median" : "P95"
+                let quantile = sample.labels.last?.1 == "50" ? "Median" : "P95"
                 return Timeline.Reading("\(kind)\(quantile):\(sample.firstLabel)", sample.value.number * 1e3)
             }
         }
