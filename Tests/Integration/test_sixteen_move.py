@@ -282,8 +282,11 @@ def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
         finish(node, "--cache", 2)
         assert ask(node, ("DBSIZE",), number=1) + ask(node, ("DBSIZE",), number=17) == [100, 100]
         wait_until(lambda: flood(node) or ask(node, ("DBSIZE",), number=17)[0] < 50, "the cache evicts lists", 30)
-        # Had they still counted as never evicted, most of this would be refused.
-        assert {ask(node, ("SET", number, "x" * 100_000), number=8)[0] for number in range(100)} == {OK}
+        # Had they still counted as never evicted, most of this would be refused for good. In so little memory a write
+        # may also be refused for a moment, until the other loop's next tick has evicted its entries.
+        with connect(node, 8) as redis:
+            for number in range(100):
+                wait_until(lambda key=number: redis.call("SET", key, "x" * 100_000) == OK, "the write has room", 10)
         assert ask(node, ("DBSIZE",), number=1) == [100]
 
 
