@@ -63,7 +63,7 @@ def test_only_a_cost_above_the_jobs_own_rate_is_refused(node, client, queue):
     assert look(client, enqueue(client, queue, limit=limit | {"cost": 100}))["limit"]["cost"] == 100
 
     (job,) = lease(client, queue)
-    assert "refund" in job["accepts"] and settle(client, job, "release", refund=True).status == 200
+    assert job["accepts"] == ["log", "refund"] and settle(client, job, "release", refund=True).status == 200
     assert [again["id"] for again in lease(client, queue)] == [job["id"]]
 
 

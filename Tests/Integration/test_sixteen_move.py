@@ -268,6 +268,12 @@ def test_only_the_databases_that_are_named_stay_caches():
             assert "kept database 1, 3 as a cache" in refusal_of_finish(third, caches=caches)
 
 
+def is_within_budget(node) -> bool:
+    lines = request(node, "GET", "/metrics").body.decode().splitlines()
+    figures = dict(line.split() for line in lines if line.startswith("tribe_cache_memory_"))
+    return int(figures["tribe_cache_memory_used_bytes"]) <= int(figures["tribe_cache_memory_budget_bytes"])
+
+
 def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
     def prepare(node):
         for cache in (16, 17):
@@ -282,11 +288,11 @@ def test_old_structures_are_spared_until_the_move_and_evicted_afterwards():
         finish(node, "--cache", 2)
         assert ask(node, ("DBSIZE",), number=1) + ask(node, ("DBSIZE",), number=17) == [100, 100]
         wait_until(lambda: flood(node) or ask(node, ("DBSIZE",), number=17)[0] < 50, "the cache evicts lists", 30)
-        # Had they still counted as never evicted, most of this would be refused for good. In so little memory a write
-        # may also be refused for a moment, until the other loop's next tick has evicted its entries.
-        with connect(node, 8) as redis:
-            for number in range(100):
-                wait_until(lambda key=number: redis.call("SET", key, "x" * 100_000) == OK, "the write has room", 10)
+        # Had they still counted as never evicted, most of this would be refused. The other loop evicts only at its
+        # ticks, which a burst into so little memory can outrun.
+        for number in range(100):
+            wait_until(lambda: is_within_budget(node), "both loops have evicted", 10)
+            assert ask(node, ("SET", number, "x" * 100_000), number=8) == [OK]
         assert ask(node, ("DBSIZE",), number=1) == [100]
 
 

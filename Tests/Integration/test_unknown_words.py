@@ -93,13 +93,12 @@ def test_each_reader_knows_the_names_of_its_schema(client, routes, document):
     differences = {}
     for method, path, operation in routes:
         for pointer, names, bodies in probes(json_schema(operation) or {}, document):
-            # Nothing in a job's log is refused, because a refused settlement would run the job again.
-            if "log" in pointer.split("/"):
-                continue
             answers = [client.request(method, path, JSON, json.dumps(body).encode()) for body in bodies]
             faults = [details(answer, "invalid_body").get(f"{pointer}/zzz", "") for answer in answers]
             known = {name for fault in faults if fault for name in fault.partition("Known: ")[2].split(", ")}
-            differences[method, path, pointer, *sorted(names)] = known ^ names
+            # Nothing in a job's log may be refused, because a refused settlement would run the job again.
+            expected = set() if "log" in pointer.split("/") else names
+            differences[method, path, pointer, *sorted(names)] = known ^ expected
     assert {where[:3]: names for where, names in differences.items() if names} == {}
     assert len(differences) > 60
 
